@@ -46,6 +46,24 @@ public sealed class SpareCopyTests
         Assert.Equal(["last"], (await (await OpenAsync(site, 3)).Set("words").ReadAsync()).Value!);
     }
 
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_orderly_stop_hands_over_the_changes_since_the_last_probe(bool closes)
+    {
+        await using Site site = await FormAsync();
+        Document notes = await OpenAsync(site, 3);
+        await site.ReachAsync(HealthStatus.Healthy);
+        _ = await notes.Set("words").AddAsync("last");
+        await (closes ? notes.CloseAsync() : Task.CompletedTask);
+
+        site.ChooseEnding = static () => Ending.Stop;
+        await site.WipeAsync([3]);
+        await site.StartAsync(3);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Assert.Equal(["last"], (await (await OpenAsync(site, 3)).Set("words").ReadAsync()).Value!);
+    }
+
     [SimulatedFact]
     public async Task A_spare_copy_closes_again_and_prevents_no_backup()
     {

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Concurrent;
 using System.IO;
+using System.Linq;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
@@ -24,6 +25,8 @@ internal sealed class DocumentMarkers
                 && _ids.TryAdd(id, true);
         }
     }
+
+    internal uint[] Ids => [.. _ids.Keys.Order()];
 
     internal bool Contains(uint id) => _ids.ContainsKey(id);
 

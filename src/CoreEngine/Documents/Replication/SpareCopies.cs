@@ -12,7 +12,7 @@ namespace CoreEngine.Documents;
 /// </summary>
 /// <remarks>A pass takes them one at a time, because the application may have closed them to save memory. A document
 /// that no peer takes stays a finding of every probe.</remarks>
-internal sealed class SpareCopies(IEngineHost host, DocumentLoans loans)
+internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, DocumentLoans loans)
 {
     /// <summary>How long a peer may make no progress, and the pause after a pass that has failed.</summary>
     private const long StallNs = 10_000_000_000;
@@ -28,7 +28,15 @@ internal sealed class SpareCopies(IEngineHost host, DocumentLoans loans)
     private long _coveredNs = long.MinValue;
     private long _retryNs = long.MinValue;
 
+    /// <summary>Without probes nobody relies on readiness, and the application alone places its documents.</summary>
+    private bool _isProbed;
+
+    /// <summary>Null until the engine stops.</summary>
+    private Task? _handover;
+
     private long Now => host.Loop.Shard.FreshNow();
+
+    private DocumentTurns Turns => host.Loop.Service<DocumentTurns>();
 
     /// <summary>Starts a pass unless one is running, and waits for it.</summary>
     /// <param name="peers">Those that are reachable.</param>
@@ -39,6 +47,7 @@ internal sealed class SpareCopies(IEngineHost host, DocumentLoans loans)
         bool isOverdue;
         lock (_gate)
         {
+            _isProbed = true;
             if (peers is [] || (ids is [] && _pass.IsCompleted))
             {
                 return null;
@@ -61,6 +70,45 @@ internal sealed class SpareCopies(IEngineHost host, DocumentLoans loans)
         return isOverdue && !pass.IsCompleted
             ? "this replica is copying documents to a peer, because no other replica may have their latest changes"
             : null;
+    }
+
+    /// <summary>The engine stops: a last pass takes the changes since the last probe, within the close timeout.
+    /// </summary>
+    internal Task HandOverAsync()
+    {
+        lock (_gate)
+        {
+            return _handover ??= _isProbed && Turns.OnlyCopies.Ids is not []
+                ? Task.Run(LastPassAsync).WaitAsync(host.Options.CloseTimeout, Ambient.Time)
+                : Task.CompletedTask;
+        }
+    }
+
+    private async Task LastPassAsync()
+    {
+        uint[] ids = [.. Turns.OnlyCopies.Ids.Where(documents.IsStored).Except(host.ListDeclared().Keys)];
+        bool[] confirmed = await Task.WhenAll(ids.Select(id => IsConfirmedAsync(documents.Find(id), GraceMs)))
+            .ConfigureAwait(false);
+        ids = [.. ids.Where((_, i) => !confirmed[i])];
+        if (ids is [] || !host.Standing.Current.MayServe)
+        {
+            return;
+        }
+
+        IEnumerable<uint> peers = host.Members.Select(static it => it.Replica)
+            .Where(peer => peer != _self && host.Loop.PeerMonitor!.StatusOf(peer).IsReachable);
+        Task pass;
+        lock (_gate)
+        {
+            Task earlier = _pass;
+            pass = _pass = Task.Run(async () =>
+            {
+                await earlier.ConfigureAwait(false);
+                await PassAsync(ids, [.. peers]).ConfigureAwait(false);
+            });
+        }
+
+        await pass.ConfigureAwait(false);
     }
 
     private async Task PassAsync(uint[] ids, uint[] peers)
@@ -101,7 +149,7 @@ internal sealed class SpareCopies(IEngineHost host, DocumentLoans loans)
                 && await loans.LendAsync(_self, id, default).ConfigureAwait(false) is { } own)
             {
                 if ((progress == DocumentLoans.InUse && !own.IsBorrowed)
-                    || await IsConfirmedAsync(own).ConfigureAwait(false))
+                    || await IsConfirmedAsync(own, RenewalMs).ConfigureAwait(false))
                 {
                     return true;
                 }
@@ -118,18 +166,18 @@ internal sealed class SpareCopies(IEngineHost host, DocumentLoans loans)
         return false;
     }
 
-    /// <summary>Waits for that until the loans are to be renewed.</summary>
-    private static async Task<bool> IsConfirmedAsync(DocumentOpening own)
+    /// <summary>Waits a limited time for that. A closed document is not confirmed.</summary>
+    private static async Task<bool> IsConfirmedAsync(DocumentOpening? own, int waitMs)
     {
-        if (own.Replication is not { } document)
+        if (own?.Replication is not { } document)
         {
             await Ambient.Delay(PollMs).ConfigureAwait(false);
             return false;
         }
 
-        using var renewal = new CancellationTokenSource();
-        Ambient.CancelAfter(renewal, TimeSpan.FromMilliseconds(RenewalMs));
-        return await document.Copies.CompareAsync(static it => !it.IsOnlyCopy, renewal.Token).ConfigureAwait(false)
+        using var timeout = new CancellationTokenSource();
+        Ambient.CancelAfter(timeout, TimeSpan.FromMilliseconds(waitMs));
+        return await document.Copies.CompareAsync(static it => !it.IsOnlyCopy, timeout.Token).ConfigureAwait(false)
             is { IsOnlyCopy: false };
     }
 }

@@ -144,6 +144,12 @@ internal sealed class DocumentOpenings
         }
     }
 
+    /// <summary>Whether a replica's removal is applied here, so that <see cref="NameOf"/> knows all that it stored.
+    /// </summary>
+    internal bool HasLeft(uint replica) => _control is { IsCompletedSuccessfully: true, Result.Group: var control }
+        && control.Runtime.Configuration is { Epoch: > 0 } members && members.Find(replica) is null
+        && control.Frontiers.Applied >= members.Epoch;
+
     /// <summary>The opening of a numbered document, or null if it is closed.</summary>
     internal DocumentOpening? Find(uint id)
     {

@@ -90,6 +90,7 @@ internal sealed class FindingList(
         // Ask first: a history that a peer reports as formed then has the whole timeout to serve here too.
         uint[] up = [.. peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];
         Task<Func<string, string?>>? asking = up is [] ? null : AskExcuses?.Invoke(up);
+        await spares.RecheckAsync(timeout.Token).ConfigureAwait(false);
         IHistory[] all = await histories.ListAsync(timeout.Token).ConfigureAwait(false);
         Finding[] findings = await Task.WhenAll(all.Select(it => it.ProbeAsync(timeout.Token))).ConfigureAwait(false);
         bool servesAny = all.Where((it, i) => it.Declaration is not null && findings[i].Serves).Any();

@@ -64,6 +64,32 @@ public sealed class SpareCopyTests
         Assert.Equal(["last"], (await (await OpenAsync(site, 3)).Set("words").ReadAsync()).Value!);
     }
 
+    [SimulatedTheory]
+    [InlineData(4, 1, false)]
+    [InlineData(4, 1, true)]
+    [InlineData(1, 4, false)]
+    public async Task A_closed_document_is_copied_again_when_its_other_holder_is_removed(
+        int removed, int survivor, bool crashes)
+    {
+        await using var site = new Site(new HostedDeployment(Parts.Document)) { Replicas = 4, IsIdle = true };
+        await site.StartAsync(site.Wanted);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Document notes = await OpenAsync(site, 4);
+        _ = await notes.Set("words").AddAsync("last");
+        await site.ReachAsync(HealthStatus.Healthy);
+        await notes.CloseAsync();
+        await (crashes ? site.KillAsync(survivor) : Ambient.Delay(35_000));
+        await site.StartAsync([.. site.Wanted.Except(site.Running)]);
+        await site.KillAsync(removed);
+        await site.ReachAsync(HealthStatus.Degraded);
+
+        Assert.True(await site.AdminAsync(2, "remove", $"{removed}"));
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.KillAsync(survivor);
+        Assert.True(EngineOf(site, 2).Host.Documents.IsStored(9));
+        Assert.Equal(["last"], (await (await OpenAsync(site, 2)).Set("words").ReadAsync()).Value!);
+    }
+
     [SimulatedFact]
     public async Task A_spare_copy_closes_again_and_prevents_no_backup()
     {

@@ -86,6 +86,11 @@ internal sealed class DocumentCopies(DocumentReplication document)
         return isIntact && !Look(new(isLeaving: true) { Round = ulong.MaxValue }).IsOnlyCopy ? false : null;
     }
 
+    /// <summary>The log has closed: the peers on which that answer depends. None if all have everything.</summary>
+    internal IEnumerable<uint> ListHolders() => _closing?.Latest?.Peers is { } all && all.Any(static it => it.Owed > 0)
+        ? all.Select(static it => it.Replica)
+        : [];
+
     /// <summary>A request for the peer's version vector has been sent.</summary>
     internal void RecordRequest(SyncPeer peer)
     {

@@ -100,6 +100,12 @@ internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents
             return default;
         }
 
+        if (opening.IsBorrowed)
+        {
+            // Now, because a crash would not record it.
+            host.Loop.Service<DocumentTurns>().Holders.Add(caller);
+        }
+
         byte[] reply = new byte[sizeof(ulong)];
         bool isInUse = opening is { IsBorrowed: false, Started.IsCompletedSuccessfully: true };
         BinaryPrimitives.WriteUInt64LittleEndian(reply, isInUse ? InUse : opening.Progress);

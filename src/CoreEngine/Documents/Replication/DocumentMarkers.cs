@@ -7,8 +7,7 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Documents;
 
-/// <summary>A set of numbered documents, which empty files in the data directory keep across restarts. Thread-safe.
-/// </summary>
+/// <summary>A set of IDs, which empty files in the data directory keep across restarts. Thread-safe.</summary>
 internal sealed class DocumentMarkers
 {
     /// <summary>The value says whether the marker is on disk.</summary>
@@ -59,7 +58,7 @@ internal sealed class DocumentMarkers
             // A document must open and close on a broken disk too.
             _options.Report(
                 LogEvent.CallbackFailed,
-                $"after a restart, health may be wrong about the copies of document {id}: {error.Message}");
+                $"after a restart, health may be wrong about the copies of documents ({_prefix}{id}): {error.Message}");
             return false;
         }
     }

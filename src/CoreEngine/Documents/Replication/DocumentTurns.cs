@@ -41,6 +41,9 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     /// <summary>Any thread: those that are stored for a peer, and that the application has never opened here.</summary>
     internal DocumentMarkers Spares { get; } = new(loop.Shard.Options, "spare-");
 
+    /// <summary>Any thread: the replicas that may have the only other copy of a document that is closed here.</summary>
+    internal DocumentMarkers Holders { get; } = new(loop.Shard.Options, "holder-");
+
     /// <summary>Null unless the control group runs in this shard.</summary>
     internal ControlFeed? Feed { get; private set; }
 
@@ -188,8 +191,13 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     private void RecordClosed(DocumentReplication document)
     {
         bool? isOnlyCopy = document.Copies.HasClosedOnlyCopy();
-        if (isOnlyCopy == false)
+        if (isOnlyCopy == false && document.Machine.Directory is null)
         {
+            foreach (uint replica in document.Copies.ListHolders())
+            {
+                Holders.Add(replica);
+            }
+
             // A stop may close thousands, and a marker that returns only causes another comparison.
             OnlyCopies.Remove(document.Id, mayReturn: true);
         }

@@ -28,6 +28,9 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     private long _coveredNs = long.MinValue;
     private long _retryNs = long.MinValue;
 
+    /// <summary>When a probe last needed no pass.</summary>
+    private long _idleNs = long.MinValue;
+
     /// <summary>Without probes nobody relies on readiness, and the application alone places its documents.</summary>
     private bool _isProbed;
 
@@ -37,6 +40,37 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     private long Now => host.Loop.Shard.FreshNow();
 
     private DocumentTurns Turns => host.Loop.Service<DocumentTurns>();
+
+    /// <summary>Counts the closed documents as only copies again, if a replica has left that may have held the other.
+    /// </summary>
+    internal async Task RecheckAsync(CancellationToken timeout)
+    {
+        if (Array.FindAll(Turns.Holders.Ids, documents.HasLeft) is not [_, ..] gone)
+        {
+            return;
+        }
+
+        Task<UnopenedGroup[]> listing = host.ListClosedAsync(timeout);
+        await ((Task)listing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (listing.IsCanceled)
+        {
+            return;
+        }
+
+        // All survivors do this at once, so it must not make them unready as a first pass would.
+        lock (_gate)
+        {
+            _coveredNs = long.Max(_coveredNs, _idleNs);
+        }
+
+        UnopenedGroup[] closed = await listing.ConfigureAwait(false);
+        foreach (UnopenedGroup document in closed.Where(it => documents.NameOf(it.Id) is not null))
+        {
+            Turns.OnlyCopies.Add(document.Id);
+        }
+
+        Array.ForEach(gone, replica => Turns.Holders.Remove(replica));
+    }
 
     /// <summary>Starts a pass unless one is running, and waits for it.</summary>
     /// <param name="peers">Those that are reachable.</param>
@@ -50,6 +84,7 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
             _isProbed = true;
             if (peers is [] || (ids is [] && _pass.IsCompleted))
             {
+                _idleNs = ids is [] ? Now : _idleNs;
                 return null;
             }
 

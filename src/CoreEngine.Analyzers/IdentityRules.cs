@@ -24,7 +24,12 @@ internal static class IdentityRules
             from step in code.Project.BodyOf(constructor).DescendantsAndSelf()
             where CapturesState(step)
             select (Owner: (ISymbol)constructor, Operation: step);
-        return code.Steps.Where(it => Compares(it.Operation, code.Project) || StoresStatic(it.Operation, code.Project))
+        var queries =
+            from query in code.Machine.Queries
+            from step in code.Project.BodyOf(query).DescendantsAndSelf()
+            select (Owner: query, Operation: step);
+        return code.Steps.Concat(queries)
+            .Where(it => Compares(it.Operation, code.Project) || StoresStatic(it.Operation, code.Project))
             .Concat(captures)
             .Select(static it => new Finding(
                 Rules.Identity, it.Operation.Syntax.GetLocation(), it.Operation.Text(), it.Owner.Label()));

@@ -54,6 +54,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         // Providers expire the sessions of dead holders, so they must run even if nobody here takes a lock.
         Locks = [.. Groups.Select(group => services.GetKeyedService<LockProvider>(group.Name)).OfType<LockProvider>()];
         _engine.Host.Histories.Declared = () => DeclaredHistories.Of(_engine, this, services);
+        _engine.Host.Documents.Spares!.IsEager = true;
         _engine.Findings.Added = () => HostFindings.Of(_engine, this, services);
         _engine.Findings.AskExcuses = async up => (await Rollout.AskAsync(_engine, up).ConfigureAwait(false)).Excuse;
         Rollout.Serve(_engine);

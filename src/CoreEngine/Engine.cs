@@ -33,14 +33,13 @@ public sealed partial class Engine : IAsyncDisposable
     public const string ActivitySourceName = "CoreEngine";
 
     private readonly EngineHost _host;
-    private readonly SpareCopies _spares;
 
     private Engine(EngineHost host)
     {
         (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
         RemoteGroups.Serve(host, host.Documents);
-        _spares = new SpareCopies(host, host.Documents, DocumentLoans.Serve(host, host.Documents));
-        Findings = new FindingList(host, host.Histories, _spares, () => (Peers, FaultTolerance, DiskLatency));
+        var spares = SpareCopies.Start(host, host.Documents);
+        Findings = new FindingList(host, host.Histories, spares, () => (Peers, FaultTolerance, DiskLatency));
         MemoryWatch.Start(host, Calls);
     }
 
@@ -307,7 +306,7 @@ public sealed partial class Engine : IAsyncDisposable
     /// thread is blocked, pending calls have completed and the directory is free. Call again to wait longer.
     /// </exception>
     /// <exception cref="InvalidOperationException">Called from inside <see cref="IStateMachine.Apply"/>.</exception>
-    public ValueTask DisposeAsync() => _host.DisposeAsync(_spares);
+    public ValueTask DisposeAsync() => _host.DisposeAsync();
 
     /// <summary>Each shard has connections of its own, so their rates add up.</summary>
     private ReplicaStatus WithAllShards(ReplicaStatus peer)

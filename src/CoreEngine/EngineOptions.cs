@@ -129,7 +129,6 @@ public sealed record EngineOptions
     /// <summary>How long disposal waits for leadership transfers, pending proposals, and peers to store the last
     /// changes of documents. Zero skips the transfers. The wait ends early if no peer has been connected for twice
     /// <see cref="ElectionMax"/>. The default is 5 seconds.</summary>
-    /// <remarks>Copying numbered documents that no peer has open comes first, and may take as long again.</remarks>
     public TimeSpan CloseTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a peer may be unreachable, or a new group may wait for its members, before that is logged as

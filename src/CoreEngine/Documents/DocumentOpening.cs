@@ -28,6 +28,15 @@ internal sealed class DocumentOpening(
     /// <summary>The engine opens it, and does not know the application's options.</summary>
     internal bool IsBorrowed { get; init; }
 
+    /// <summary>It is borrowed for a loan that lasts, so healing must not close it.</summary>
+    internal bool IsKept { get; set; }
+
+    /// <summary>It is borrowed, and a peer has confirmed the changes with which it was closed.</summary>
+    internal bool IsConfirmed { get; set; }
+
+    /// <summary>Completes once a peer has it open too, or none can.</summary>
+    internal TaskCompletionSource Placed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>Set once a borrowed document is being closed.</summary>
     internal Task? Closing { get; set; }
 
@@ -175,6 +184,8 @@ internal sealed class DocumentOpening(
                 Join(loop, log.Runtime, control.Group.Runtime, options, host.Incarnation, ClockBound.Default)),
             () => joined.SetException(CannotOpen("the engine has stopped.")));
         DocumentReplication document = _document = await joined.Task.ConfigureAwait(false);
+        document.Copies.IsCovered =
+            () => IsBorrowed && (IsConfirmed || !loop.Service<DocumentTurns>().OnlyCopies.Contains(Identity.Id));
         if (await document.Begun.Task.ConfigureAwait(false) is { } refusal)
         {
             throw CannotOpen(refusal);

@@ -45,6 +45,9 @@ internal sealed class DocumentOpenings
 
     internal DocumentCatalog Catalog { get; }
 
+    /// <summary>Null until the engine has started.</summary>
+    internal SpareCopies? Spares { get; set; }
+
     /// <summary>Writes to the data directory, and ends soon after the control group.</summary>
     internal Task Recording { get; private set; } = Task.CompletedTask;
 
@@ -118,6 +121,10 @@ internal sealed class DocumentOpenings
             turns.Spares.Remove(options.Number);
             var closing = new Lazy<Task>(() => CloseAsync(document));
             document.CloseLog = () => closing.Value;
+
+            // A document needs no peer to serve. Health reports the changes that none has.
+            await (Spares?.PlaceAsync(opening, cancellationToken) ?? Task.CompletedTask)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return document;
         }
         finally
@@ -160,10 +167,20 @@ internal sealed class DocumentOpenings
         }
     }
 
+    /// <summary>Marks a document that is about to be stored here only because it is borrowed. Blocks once.</summary>
+    internal void MarkIfSpare(uint id)
+    {
+        if (!IsStored(id) && Find(id) is null && NameOf(id) is not null)
+        {
+            _host.Loop.Service<DocumentTurns>().Spares.Add(id);
+        }
+    }
+
     /// <summary>Opens such a document unless it is open. Returns whether it did.</summary>
     internal bool TryBorrow(uint id)
     {
         string? name = NameOf(id);
+        MarkIfSpare(id);
         lock (_gate)
         {
             if (name is null || _claimed.ContainsKey(id) || _abandoned.ContainsKey(id) || _borrowed.ContainsKey(id))
@@ -177,9 +194,9 @@ internal sealed class DocumentOpenings
         }
     }
 
-    /// <summary>Closes those of these documents that are borrowed.</summary>
+    /// <summary>Closes those of these documents that are borrowed, unless a loan keeps them.</summary>
     internal Task ReturnAsync(IEnumerable<uint> ids) => Task.WhenAll(All
-        .Where(static it => it is { IsBorrowed: true, Started.IsCompleted: true })
+        .Where(static it => it is { IsBorrowed: true, IsKept: false, Started.IsCompleted: true })
         .IntersectBy(ids, static it => it.Identity.Id).Select(ReturnAsync));
 
     internal static IObjectType[] CopyOf(IReadOnlyList<IObjectType> types)
@@ -239,7 +256,7 @@ internal sealed class DocumentOpenings
     }
 
     /// <summary>Closes it once, however many callers ask.</summary>
-    private Task ReturnAsync(DocumentOpening borrowed)
+    internal Task ReturnAsync(DocumentOpening borrowed)
     {
         uint id = borrowed.Identity.Id;
         lock (_gate)
@@ -266,6 +283,8 @@ internal sealed class DocumentOpenings
         {
             _ = _claimed.Remove(document.Number);
         }
+
+        Spares?.Schedule();
     }
 
     private DocumentOpening Claim(DocumentOpening wanted)

@@ -14,7 +14,7 @@ namespace CoreEngine.Histories;
 internal sealed class ClosedHistory(UnopenedGroup stored, string? problem) : IHistory
 {
     private const string OnlyCopy = "it was closed with changes that no other replica has confirmed. Keep this "
-        + "replica's disk. If that lasts, open the document here and on another replica";
+        + "replica's disk. If that lasts, open the document here and on another replica. " + DocumentHistory.NoSpare;
 
     public uint? Id => stored.Id;
 
@@ -43,8 +43,7 @@ internal sealed class ClosedHistory(UnopenedGroup stored, string? problem) : IHi
             cancellationToken).ConfigureAwait(false);
     }
 
-    public Task<Finding> ProbeAsync(CancellationToken timeout) =>
-        Task.FromResult(new Finding(true, null) { NeedsCopy = problem == OnlyCopy });
+    public Task<Finding> ProbeAsync(CancellationToken timeout) => Task.FromResult(new Finding(true, null));
 
     /// <summary>The members hold a newcomer back for their closed state, and its own is no copy yet.</summary>
     public ValueTask<string?> FindLackAsync(IReadOnlyDictionary<uint, int> holders, CancellationToken timeout) =>

@@ -13,6 +13,9 @@ namespace CoreEngine.Histories;
 internal sealed class DocumentHistory(uint id, string name, Task<Document>? started, DocumentOpening? opening)
     : IHistory
 {
+    internal const string NoSpare =
+        "A peer keeps no spare copy if it runs 0.5.0 or older, or lacks memory, disk space or custom types";
+
     internal DocumentHistory(DocumentOpening opening)
         : this(opening.Identity.Id, opening.Identity.Name, opening.Started, opening)
     {
@@ -61,7 +64,7 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
             return new(IsBorrowed, OpeningStall.NeedsActorId);
         }
 
-        if (IsOpen && opening is not null)
+        if (opening is { Replication: not null } && (IsOpen || (IsBorrowed && opening.IsKept)))
         {
             return await CompareAsync(opening, isAwaited, timeout).ConfigureAwait(false);
         }
@@ -121,21 +124,22 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
         }
 
         string? cause = awaited is null
-            ? Describe(copies, isFull)
+            ? Describe(copies, isFull, isOnAll)
             : $"this replica has just started, and waits to hear which changes replica {awaited.Replica} has";
-        return new(isReady, cause) { NeedsCopy = copies.IsOnlyCopy && !isOnAll && document.Machine.Directory is null };
+        return new(isReady, cause);
 
         PeerCopy? FindAwaited(Copies seen) => !isOnAll || !lag.IsStarting ? null : seen.Peers.FirstOrDefault(
             static it => it is { IsExpected: true } or { IsListening: true, HasAnswered: false });
     }
 
-    private static string? Describe(Copies copies, bool isFull)
+    private static string? Describe(Copies copies, bool isFull, bool isOnAll)
     {
         if (copies.Ahead.MaxBy(static it => (!it.IsRefused, it.Lacked)) is not { } peer)
         {
             return !copies.IsOnlyCopy ? null
                 : "no other replica has confirmed this one's latest changes. Keep its disk until one has. See that "
-                    + "the others run, have the document open, and can write to their disks";
+                    + "the others run, have the document open, and can write to their disks"
+                    + (isOnAll ? "" : $". {NoSpare}");
         }
 
         string remedy = peer.IsRefused ? "It refuses them, and its log says why"

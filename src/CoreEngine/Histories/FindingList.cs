@@ -90,7 +90,6 @@ internal sealed class FindingList(
         // Ask first: a history that a peer reports as formed then has the whole timeout to serve here too.
         uint[] up = [.. peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];
         Task<Func<string, string?>>? asking = up is [] ? null : AskExcuses?.Invoke(up);
-        await spares.RecheckAsync(timeout.Token).ConfigureAwait(false);
         IHistory[] all = await histories.ListAsync(timeout.Token).ConfigureAwait(false);
         Finding[] findings = await Task.WhenAll(all.Select(it => it.ProbeAsync(timeout.Token))).ConfigureAwait(false);
         bool servesAny = all.Where((it, i) => it.Declaration is not null && findings[i].Serves).Any();
@@ -104,10 +103,7 @@ internal sealed class FindingList(
             }
         }
 
-        // A host is about to open what it declares.
-        IEnumerable<uint> alone = all.Where((_, i) => findings[i].NeedsCopy).Select(static it => it.Id)
-            .Except(from it in all where it.Declaration is not null select it.Id).OfType<uint>();
-        string? wait = await spares.SpreadAsync([.. alone], up, timeout.Token).ConfigureAwait(false);
+        string? wait = await spares.FindLackAsync(up, timeout.Token).ConfigureAwait(false);
         return [.. findings, new(wait is null, wait)];
     }
 

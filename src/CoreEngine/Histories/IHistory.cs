@@ -46,9 +46,6 @@ internal sealed record Finding(bool Serves, string? Cause, bool NeedsPeers = fal
     /// <summary>For each part that only other replicas hold, those replicas.</summary>
     internal IReadOnlyList<uint>[] RemoteHolders { get; init; } = [];
 
-    /// <summary>It is about a document that is opened on demand, and whose changes may be on no other disk.</summary>
-    internal bool NeedsCopy { get; init; }
-
     /// <summary>Its cause lies in this replica, so liveness shows it.</summary>
     internal bool IsLocal { get; private init; }
 

@@ -256,7 +256,7 @@ internal sealed class EngineHost : IEngineHost
         return Documents.OpenAsync(name, options, cancellationToken);
     }
 
-    internal async ValueTask DisposeAsync(SpareCopies? spares = null)
+    internal async ValueTask DisposeAsync()
     {
         if (_shards.Any(static shard => shard.IsInside))
         {
@@ -265,9 +265,6 @@ internal sealed class EngineHost : IEngineHost
         }
 
         _ = await Changes.StopAsync(abandons: false).ConfigureAwait(false);
-
-        // A document that no peer takes in time keeps its marker, and logs that when it closes.
-        await (spares?.HandOverAsync() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Interlocked.Exchange(ref _disposed, 1) == 0)
         {
             Array.ForEach(_shards, static shard => shard.Close());

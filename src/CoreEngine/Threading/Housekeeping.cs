@@ -21,6 +21,8 @@ internal sealed class Housekeeping(Action<Exception> report)
     private long _reportsAtNs;
     private bool _hasSlept;
 
+    internal bool IsStopped => _stopped.Task.IsCompleted;
+
     internal void Start() => Ambient.StartThread("coreengine-watch", Step);
 
     internal void Stop()

@@ -24,14 +24,7 @@ public sealed class SpareCopyTests
         await using Site site = await FormAsync();
         VirtualEnvironment.Current.Network.BytesPerSecond = 1_000_000;
         Document notes = await OpenAsync(site, 3);
-        for (int i = 0; i < values; i++)
-        {
-            byte[] bytes = new byte[75_000];
-            new Random(i).NextBytes(bytes);
-            _ = await notes.Register($"{i}").SetAsync(Convert.ToBase64String(bytes));
-        }
-
-        _ = await notes.Set("words").AddAsync("last");
+        await FillAsync(notes, values);
         await (state == "closed" ? notes.CloseAsync() : Task.CompletedTask);
         if (state == "crashed")
         {
@@ -137,6 +130,122 @@ public sealed class SpareCopyTests
         await site.ReachAsync(HealthStatus.Healthy);
     }
 
+    [SimulatedTheory]
+    [InlineData(1, true)]
+    [InlineData(20, false)]
+    public async Task Changes_reach_a_peer_without_a_probe(int count, bool kills)
+    {
+        await using Site site = await FormAsync();
+        Document[] all = await Task.WhenAll(Enumerable.Range(0, count).Select(i => OpenAsync(site, 3, i)));
+        await Ambient.Delay(kills ? 40_000 : 0);
+        site.Links.Delay(TimeSpan.FromMilliseconds(kills ? 0 : 100));
+        await Task.WhenAll(all.Select(static async it => await it.Set("words").AddAsync("last")));
+        await Ambient.Delay(kills ? 200 : 0);
+
+        site.ChooseEnding = () => kills ? Ending.Kill : Ending.Stop;
+        await site.KillAsync(3);
+        site.Links.Delay(TimeSpan.Zero);
+        await ReplaceHolderAsync(site, count);
+    }
+
+    [SimulatedFact]
+    public async Task Some_replica_is_unready_while_a_backlog_is_copied()
+    {
+        await using Site site = await FormAsync();
+        Document notes = await OpenAsync(site, 3);
+        _ = await notes.Set("other").AddAsync("first");
+        await site.ReachAsync(HealthStatus.Healthy);
+        await Ambient.Delay(35_000);
+        VirtualEnvironment.Current.Network.BytesPerSecond = 500_000;
+        await FillAsync(notes, 60);
+
+        await site.ReachAsync(HealthStatus.Degraded);
+        await ReplaceHolderAsync(site, 1);
+    }
+
+    [SimulatedFact]
+    public async Task A_healed_replica_takes_backups_after_a_restart()
+    {
+        await using Site site = await FormAsync();
+        _ = await (await OpenAsync(site, 3)).Set("words").AddAsync("last");
+        await site.WipeAsync([2]);
+        await site.StartAsync(2);
+        await site.ReachAsync(HealthStatus.Healthy);
+        await site.KillAsync(2);
+        await site.StartAsync(2);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Assert.NotEmpty((await EngineOf(site, 2).BackupAsync(Stream.Null)).Warnings);
+    }
+
+    [SimulatedFact]
+    public async Task A_third_replica_gets_the_spare_copy_while_the_holder_is_down()
+    {
+        await using Site site = await FormAsync();
+        _ = await (await OpenAsync(site, 2)).Set("words").AddAsync("last");
+        await site.ReachAsync(HealthStatus.Healthy);
+        await site.KillAsync(2);
+        await Ambient.Delay(35_000);
+
+        Document notes = await OpenAsync(site, 3);
+        await Ambient.Delay(500);
+        Assert.Equal(["last"], (await notes.Set("words").ReadAsync()).Value!);
+    }
+
+    [SimulatedFact]
+    public async Task Peers_that_lack_memory_close_their_spare_copies_and_the_holder_says_so()
+    {
+        await using Site site = await FormAsync();
+        Document notes = await OpenAsync(site, 3);
+        Array.ForEach([1, 2], id => ExhaustMemory(EngineOf(site, id)));
+        await Ambient.Delay(5000);
+        _ = await notes.Set("words").AddAsync("last");
+        await Ambient.Delay(5000);
+        Assert.All([1, 2], id => Assert.Null(EngineOf(site, id).Host.Documents.Find(9)));
+        Assert.Matches("Degraded.*keeps no spare copy", $"{await site.Deployment.CheckAsync(3)}");
+
+        await Ambient.Delay(45_000);
+        await ReplaceHolderAsync(site, 1);
+    }
+
+    [SimulatedFact]
+    public async Task Another_peer_takes_over_from_a_keeper_that_is_down()
+    {
+        await using Site site = await FormAsync();
+        Document notes = await OpenAsync(site, 3);
+        await site.KillAsync(1);
+        _ = await notes.Set("words").AddAsync("last");
+        await Ambient.Delay(5000);
+        await site.KillAsync(3);
+        await site.StartAsync(1);
+        await ReplaceHolderAsync(site, 1);
+    }
+
+    internal static void ExhaustMemory(Engine engine) =>
+        engine.Host.Options.Budget!.Forecast(engine.Host.Options.Budget.Bytes);
+
+    private static async Task ReplaceHolderAsync(Site site, int count)
+    {
+        await site.WipeAsync([3]);
+        await site.StartAsync(3);
+        await site.ReachAsync(HealthStatus.Healthy);
+        for (int i = 0; i < count; i++)
+        {
+            Assert.Equal(["last"], (await (await OpenAsync(site, 3, i)).Set("words").ReadAsync()).Value!);
+        }
+    }
+
+    private static async Task FillAsync(Document notes, int values)
+    {
+        for (int i = 0; i < values; i++)
+        {
+            byte[] bytes = new byte[75_000];
+            new Random(i).NextBytes(bytes);
+            _ = await notes.Register($"{i}").SetAsync(Convert.ToBase64String(bytes));
+        }
+
+        _ = await notes.Set("words").AddAsync("last");
+    }
+
     private static async Task<Site> FormAsync()
     {
         var site = new Site(new HostedDeployment(Parts.Named)) { WritePause = TimeSpan.FromSeconds(4) };
@@ -146,6 +255,6 @@ public sealed class SpareCopyTests
 
     private static Engine EngineOf(Site site, int id) => ((HostedDeployment)site.Deployment).Get<Engine>(id);
 
-    private static Task<Document> OpenAsync(Site site, int id) =>
-        EngineOf(site, id).OpenDocumentAsync("notes", new() { Number = 9 }).AsTask();
+    private static Task<Document> OpenAsync(Site site, int id, int index = 0) => EngineOf(site, id)
+        .OpenDocumentAsync(index == 0 ? "notes" : $"notes{index}", new() { Number = 9 + (uint)index }).AsTask();
 }

@@ -30,6 +30,10 @@ internal sealed class DocumentCopies(DocumentReplication document)
     private Comparison? _closing;
     private (int Fence, Comparison Comparison)? _changing;
 
+    /// <summary>Whether all its changes were confirmed earlier, or came from peers. Of two borrowed copies, the last to
+    /// close gets no answer, and must not open the other again for that. Any thread may set it.</summary>
+    internal Func<bool> IsCovered { get; set; } = static () => false;
+
     /// <summary>Any thread: compares until the result is enough or the time is up.</summary>
     /// <returns>The last result. Null if the document was busy all the time, or has stopped.</returns>
     internal async Task<Copies?> CompareAsync(Predicate<Copies> isEnough, CancellationToken timeout)
@@ -71,7 +75,7 @@ internal sealed class DocumentCopies(DocumentReplication document)
     /// <summary>The log has closed: whether it may have the only copy of a change. Null if that is unknown.</summary>
     internal bool? HasClosedOnlyCopy()
     {
-        if (document.Members == 1)
+        if (document.Members == 1 || IsCovered())
         {
             return false;
         }

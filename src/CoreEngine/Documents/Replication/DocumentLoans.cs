@@ -5,123 +5,197 @@ using System.Linq;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Context;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Keeps one numbered document open for each replica that asks, so that it replicates. Thread-safe.</summary>
-/// <remarks>A request is the document's ID, as a u32. The reply is a u64 that grows while data arrives, or empty for a
-/// refusal. Releases up to 0.5.0 have no such service, which counts as a refusal.</remarks>
+/// <summary>What a replica has of a numbered document. A higher value makes a better keeper of a spare copy.</summary>
+internal enum LoanState : byte
+{
+    Refused,
+    Absent,
+    Stored,
+    Replicating,
+
+    /// <summary>The application has it open.</summary>
+    InUse,
+}
+
+/// <summary>The peer that has a document open, or is to open it. The default means that none can.</summary>
+/// <param name="Progress">Changes while data arrives there.</param>
+internal readonly record struct Keeper(uint Replica, LoanState State, byte Progress, long SinceNs)
+{
+    internal bool IsAwaited => State is LoanState.Absent or LoanState.Stored;
+
+    /// <summary>The peer, or 0 if its application has the document open, and so may close it.</summary>
+    internal uint Lender => State == LoanState.InUse ? 0 : Replica;
+}
+
+/// <summary>Keeps numbered documents open for the replicas that ask, so that they replicate. Thread-safe.</summary>
+/// <remarks>A request replaces the caller's previous one. For each document it has a u32 ID, and a byte that is 1 to
+/// keep it open. The reply has a <see cref="LoanState"/> and a byte of progress for each. Releases up to 0.5.0 have
+/// no such service, which counts as a refusal.</remarks>
 internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents)
 {
-    /// <summary>The reply if the application has the document open, so that this replica's readiness covers it.
-    /// </summary>
-    internal const ulong InUse = ulong.MaxValue;
+    internal const int DocumentsMax = 8192;
 
     private const string Service = "coreengine.copies";
+    private const int EntryBytes = sizeof(uint) + 1;
     private const int TimeoutMs = 2000;
 
-    /// <summary>A loan ends this long after its last request. A document in use is not loaded for each probe.</summary>
-    private const long LoanMs = 30_000;
+    /// <summary>The memory budget sees a document only once it is loaded.</summary>
+    private const int LoadingMax = 4;
 
-    /// <summary>This counts the ended loans too whose documents have not closed yet.</summary>
-    private const int OpenMax = 16;
+    /// <summary>How long a loan outlasts its link, and how long a document that was given up is refused.</summary>
+    private const long LingerNs = 30_000_000_000;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<uint, (uint Id, long UntilMs)> _byReplica = [];
-    private readonly List<uint> _open = [];
+    private readonly Dictionary<uint, (ILookup<bool, uint> Ids, long AtNs)> _byReplica = [];
+    private readonly Dictionary<uint, long> _refusedUntilNs = [];
 
-    private bool HasSpace => host.Options.Budget?.Problem is null && _open.Count < OpenMax;
+    /// <summary>Includes the ended loans whose documents are still opening.</summary>
+    private readonly HashSet<uint> _lent = [];
+
+    private long Now => host.Loop.Shard.FreshNow();
 
     internal static DocumentLoans Serve(IEngineHost host, DocumentOpenings documents)
     {
         var loans = new DocumentLoans(host, documents);
         _ = host.Shards[0].Rpc!.Handlers.Register(Service, loans.ReplyAsync);
-        host.Loop.Shard.Housekeeping!.Add(loans.CloseEnded);
+        host.Loop.Shard.Housekeeping!.Add(loans.Reconcile);
         return loans;
     }
 
-    /// <summary>Begins or renews this replica's loan at a peer.</summary>
-    /// <returns>The peer's progress, or null if it refuses or does not answer.</returns>
-    internal async Task<ulong?> RequestAsync(uint peer, uint id)
+    /// <summary>Replaces this replica's loans at a peer, or at itself. No answer counts as a refusal.</summary>
+    internal async Task<Keeper[]> RequestAsync(uint replica, uint[] ids, Predicate<uint> keeps)
     {
-        byte[] body = new byte[sizeof(uint)];
-        BinaryPrimitives.WriteUInt32LittleEndian(body, id);
+        byte[] body = new byte[ids.Length * EntryBytes];
+        for (int i = 0; i < ids.Length; i++)
+        {
+            BinaryPrimitives.WriteUInt32LittleEndian(body.AsSpan(i * EntryBytes), ids[i]);
+            body[(i * EntryBytes) + sizeof(uint)] = keeps(ids[i]) ? (byte)1 : (byte)0;
+        }
+
         byte[] request = CallBody.Request(TimeoutMs, Encoding.UTF8.GetBytes(Service), body);
-        CallResult result = await host.Shards[0].Rpc!.CallAsync(peer, request, TimeoutMs, default)
-            .ConfigureAwait(false);
-        return BinaryPrimitives.TryReadUInt64LittleEndian(result.Reply.Span, out ulong progress) ? progress : null;
-    }
-
-    /// <summary>Begins or renews a replica's loan here, in place of its previous one.</summary>
-    /// <returns>Null if the document cannot be opened.</returns>
-    internal async Task<DocumentOpening?> LendAsync(uint replica, uint id, CancellationToken cancellationToken)
-    {
-        _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
-        if (!documents.IsStored(id) && documents.Find(id) is null && documents.NameOf(id) is not null)
-        {
-            host.Loop.Service<DocumentTurns>().Spares.Add(id);
-        }
-
-        lock (_gate)
-        {
-            _byReplica[replica] = (id, HeapBudget.NowMs + LoanMs);
-            CloseEnded();
-            if (HasSpace && documents.TryBorrow(id))
-            {
-                _open.Add(id);
-            }
-        }
-
-        DocumentOpening? opening = documents.Find(id);
-        return opening is { Started.IsFaulted: true } or { Replication.Log.Fault: not null } ? null : opening;
-    }
-
-    internal void End(uint replica)
-    {
-        lock (_gate)
-        {
-            _ = _byReplica.Remove(replica);
-            CloseEnded();
-        }
+        ReadOnlyMemory<byte> reply = replica == host.Options.Replica
+            ? await ReplyAsync(replica, body, default).ConfigureAwait(false)
+            : (await host.Shards[0].Rpc!.CallAsync(replica, request, TimeoutMs, default).ConfigureAwait(false)).Reply;
+        return reply.Length == 2 * ids.Length
+            ? [.. reply.ToArray().Chunk(2).Select(it => new Keeper(replica, (LoanState)it[0], it[1], Now))]
+            : new Keeper[ids.Length];
     }
 
     private async ValueTask<ReadOnlyMemory<byte>> ReplyAsync(
         uint caller, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
     {
         // A HotStuff cluster has no control group, and a peer must not make it open one.
-        if (!BinaryPrimitives.TryReadUInt32LittleEndian(request.Span, out uint id)
-            || !documents.IsStored(ControlGroup.Id) || host.Standing.Current.Kind != StandingKind.Member
-            || (host.Loop.Shard.IsLogFull && documents.Find(id) is not { IsBorrowed: false })
-            || await LendAsync(caller, id, cancellationToken).ConfigureAwait(false) is not { } opening)
+        if (request.Length % EntryBytes != 0 || request.Length > DocumentsMax * EntryBytes
+            || !documents.IsStored(ControlGroup.Id) || host.Standing.Current.Kind != StandingKind.Member)
         {
             return default;
         }
 
-        if (opening.IsBorrowed)
+        byte[][] entries = [.. request.ToArray().Chunk(EntryBytes)];
+        ILookup<bool, uint> ids = entries.ToLookup(static it => it[^1] == 1, IdOf);
+        if (ids.Contains(true))
         {
-            // Now, because a crash would not record it.
-            host.Loop.Service<DocumentTurns>().Holders.Add(caller);
+            _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
+            Array.ForEach([.. ids[true]], documents.MarkIfSpare);
+            if (caller != host.Options.Replica)
+            {
+                // Now, because a crash would not record it.
+                host.Loop.Service<DocumentTurns>().Holders.Add(caller);
+            }
         }
 
-        byte[] reply = new byte[sizeof(ulong)];
-        bool isInUse = opening is { IsBorrowed: false, Started.IsCompletedSuccessfully: true };
-        BinaryPrimitives.WriteUInt64LittleEndian(reply, isInUse ? InUse : opening.Progress);
+        uint[] dropped;
+        byte[] reply;
+        lock (_gate)
+        {
+            dropped = [.. _byReplica.GetValueOrDefault(caller).Ids?[false].Except(entries.Select(IdOf)) ?? []];
+            _byReplica[caller] = (ids, Now);
+            _lent.UnionWith(ids[true]);
+            Reconcile();
+            reply = [.. entries.Select(IdOf).SelectMany(Describe)];
+        }
+
+        if (dropped.Intersect(documents.Claimed).Any())
+        {
+            // The caller may have been the only other replica to have it open.
+            documents.Spares?.Schedule();
+        }
+
         return reply;
+
+        static uint IdOf(byte[] entry) => BinaryPrimitives.ReadUInt32LittleEndian(entry);
     }
 
-    private void CloseEnded()
+    private byte[] Describe(uint id) => [(byte)StateOf(id), byte.CreateTruncating(documents.Find(id)?.Progress ?? 0)];
+
+    private LoanState StateOf(uint id) => documents.Find(id) switch
+    {
+        { } it when HasFailed(it) => LoanState.Refused,
+        { Replication.Log.IsClosing: false, Closing: null } it =>
+            it.IsBorrowed ? LoanState.Replicating : LoanState.InUse,
+        _ when host.Options.Budget?.Problem is not null || host.Loop.Shard.IsLogFull
+            || Now < _refusedUntilNs.GetValueOrDefault(id, long.MinValue) => LoanState.Refused,
+        _ => documents.IsStored(id) ? LoanState.Stored : LoanState.Absent,
+    };
+
+    private static bool HasFailed(DocumentOpening opening) =>
+        opening is { Started.IsFaulted: true } or { Replication.Log.Fault.IsOrderly: false };
+
+    private void Reconcile()
     {
         lock (_gate)
         {
-            if (_open.Count > 0)
+            if (_lent.Count == 0)
             {
-                _ = _open.RemoveAll(id => documents.Find(id) is not { IsBorrowed: true });
-                _ = documents.ReturnAsync(
-                    _open.Except(from it in _byReplica.Values where HeapBudget.NowMs < it.UntilMs select it.Id));
+                return;
             }
+
+            HashSet<uint> kept =
+                [.. _byReplica.Where(it => Lasts(it.Key, it.Value.AtNs)).SelectMany(static it => it.Value.Ids[true])];
+            _ = _lent.RemoveWhere(id => !kept.Contains(id) && documents.Find(id) is not { IsBorrowed: true });
+            int loading = _lent.Count(id => documents.Find(id) is { IsBorrowed: true, IsRecovering: true });
+            foreach (uint id in _lent.Order())
+            {
+                if (documents.Find(id) is { IsBorrowed: true } opening)
+                {
+                    KeepOrClose(opening, kept.Contains(id));
+                }
+                else if (loading < LoadingMax && StateOf(id) != LoanState.Refused && documents.TryBorrow(id))
+                {
+                    loading++;
+                }
+            }
+        }
+    }
+
+    /// <summary>A replica repeats its request when a link returns, unless it has restarted and needs nothing.</summary>
+    private bool Lasts(uint replica, long askedNs)
+    {
+        (bool isUp, long sinceNs) = host.Loop.PeerMonitor!.ReachOf(replica);
+        return replica == host.Options.Replica || (isUp && sinceNs <= askedNs) || Now - sinceNs < LingerNs;
+    }
+
+    private void KeepOrClose(DocumentOpening opening, bool isWanted)
+    {
+        // The application's own data comes first when memory is short.
+        bool givesUp = host.Options.Budget?.Problem is not null || HasFailed(opening);
+        if (givesUp)
+        {
+            _refusedUntilNs[opening.Identity.Id] = Now + LingerNs;
+        }
+
+        opening.IsKept = isWanted && !givesUp;
+        if (opening is { IsKept: false, Started.IsCompleted: true })
+        {
+            _ = documents.ReturnAsync(opening);
+
+            // Healing may borrow it next.
+            _ = !isWanted && _lent.Remove(opening.Identity.Id);
         }
     }
 }

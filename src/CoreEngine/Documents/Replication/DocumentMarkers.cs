@@ -27,6 +27,8 @@ internal sealed class DocumentMarkers
 
     internal uint[] Ids => [.. _ids.Keys.Order()];
 
+    internal bool IsEmpty => _ids.IsEmpty;
+
     internal bool Contains(uint id) => _ids.ContainsKey(id);
 
     /// <summary>Blocks unless the marker is on disk already.</summary>

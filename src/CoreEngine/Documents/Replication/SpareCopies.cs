@@ -8,211 +8,288 @@ using CoreEngine.Lifecycle;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Has a peer fetch the numbered documents whose changes a probe has found on this disk alone. Thread-safe.
-/// </summary>
-/// <remarks>A pass takes them one at a time, because the application may have closed them to save memory. A document
-/// that no peer takes stays a finding of every probe.</remarks>
+/// <summary>Sees that a peer has each numbered document open that is open here, or was closed with unconfirmed changes.
+/// Ordinary replication does the rest. Thread-safe.</summary>
+/// <remarks>One round runs at a time, and only after documents, their contents or the links have changed.</remarks>
 internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, DocumentLoans loans)
 {
-    /// <summary>How long a peer may make no progress, and the pause after a pass that has failed.</summary>
+    /// <summary>How long a keeper may make no progress before a round passes it over.</summary>
     private const long StallNs = 10_000_000_000;
-    private const int RenewalMs = 3000;
+    private const long PauseNs = 2_000_000_000;
+    private const long RetryNsMax = 16_000_000_000;
     private const int GraceMs = 250;
     private const int PollMs = 20;
 
     private readonly Lock _gate = new();
     private readonly uint _self = host.Options.Replica;
-    private Task _pass = Task.CompletedTask;
 
-    /// <summary>When the last pass began that has ended.</summary>
+    /// <summary>The closed documents that this round has dealt with, and the peers that have stalled in it.</summary>
+    private readonly HashSet<uint> _tried = [];
+    private readonly HashSet<uint> _stalled = [];
+    private Dictionary<uint, Keeper> _keepers = [];
+    private DocumentOpening[] _open = [];
+    private uint[] _peers = [];
+    private Task? _round;
+    private (long Links, ulong Progress) _seen;
+    private ((uint Id, byte Progress) Seen, long AtNs) _advanced;
+    private long _dueNs = long.MaxValue;
+    private long _retryNs;
+
+    /// <summary>When nothing was last left to do.</summary>
     private long _coveredNs = long.MinValue;
-    private long _retryNs = long.MinValue;
 
-    /// <summary>When a probe last needed no pass.</summary>
-    private long _idleNs = long.MinValue;
-
-    /// <summary>Without probes nobody relies on readiness, and the application alone places its documents.</summary>
-    private bool _isProbed;
-
-    /// <summary>Null until the engine stops.</summary>
-    private Task? _handover;
+    /// <summary>A host declares what all replicas open, so the rest needs a keeper at once. Other applications get a
+    /// pause in which to open a document on their peers.</summary>
+    internal bool IsEager { get; set; }
 
     private long Now => host.Loop.Shard.FreshNow();
 
     private DocumentTurns Turns => host.Loop.Service<DocumentTurns>();
 
-    /// <summary>Counts the closed documents as only copies again, if a replica has left that may have held the other.
-    /// </summary>
-    internal async Task RecheckAsync(CancellationToken timeout)
+    internal static SpareCopies Start(IEngineHost host, DocumentOpenings documents)
     {
-        if (Array.FindAll(Turns.Holders.Ids, documents.HasLeft) is not [_, ..] gone)
+        var spares = new SpareCopies(host, documents, DocumentLoans.Serve(host, documents));
+        host.Loop.Shard.Housekeeping!.Add(spares.Check);
+        if (!spares.Turns.OnlyCopies.IsEmpty)
         {
-            return;
+            spares.Schedule();
         }
 
-        Task<UnopenedGroup[]> listing = host.ListClosedAsync(timeout);
-        await ((Task)listing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (listing.IsCanceled)
-        {
-            return;
-        }
-
-        // All survivors do this at once, so it must not make them unready as a first pass would.
-        lock (_gate)
-        {
-            _coveredNs = long.Max(_coveredNs, _idleNs);
-        }
-
-        UnopenedGroup[] closed = await listing.ConfigureAwait(false);
-        foreach (UnopenedGroup document in closed.Where(it => documents.NameOf(it.Id) is not null))
-        {
-            Turns.OnlyCopies.Add(document.Id);
-        }
-
-        Array.ForEach(gone, replica => Turns.Holders.Remove(replica));
+        return documents.Spares = spares;
     }
 
-    /// <summary>Starts a pass unless one is running, and waits for it.</summary>
-    /// <param name="peers">Those that are reachable.</param>
-    /// <returns>Why this replica must be unready, or null.</returns>
-    internal async Task<string?> SpreadAsync(uint[] ids, uint[] peers, CancellationToken timeout)
+    /// <summary>A document has opened or closed.</summary>
+    internal void Schedule()
     {
-        Task pass;
-        bool isOverdue;
         lock (_gate)
         {
-            _isProbed = true;
-            if (peers is [] || (ids is [] && _pass.IsCompleted))
-            {
-                _idleNs = ids is [] ? Now : _idleNs;
-                return null;
-            }
+            (_dueNs, _retryNs) = (long.Min(_dueNs, Now + (IsEager ? 0 : PauseNs)), 0);
+            StartIfDue();
+        }
+    }
 
-            // Only a start or an outage makes the holder unready. Steady writes could otherwise do so to all replicas.
-            isOverdue = peers.All(peer => host.Loop.PeerMonitor!.ReachOf(peer).SinceNs > _coveredNs);
-            if (_pass.IsCompleted && (isOverdue || Now >= _retryNs))
-            {
-                _pass = Task.Run(() => PassAsync(ids, peers), CancellationToken.None);
-            }
+    /// <summary>Waits briefly for a keeper, so that the first change replicates like any other.</summary>
+    internal Task PlaceAsync(DocumentOpening opening, CancellationToken cancellationToken)
+    {
+        Schedule();
+        return IsEager && !host.ListDeclared().ContainsKey(opening.Identity.Id)
+            ? opening.Placed.Task.WaitAsync(TimeSpan.FromSeconds(1), Ambient.Time, cancellationToken)
+            : Task.CompletedTask;
+    }
 
-            pass = _pass;
+    /// <summary>Waits for the round, because a peer's readiness covers only what it has open.</summary>
+    /// <param name="peers">Those that are reachable.</param>
+    /// <returns>Why this replica must be unready, or null.</returns>
+    internal async Task<string?> FindLackAsync(uint[] peers, CancellationToken timeout)
+    {
+        Task round;
+        lock (_gate)
+        {
+            Check();
+            _dueNs = _coveredNs == long.MinValue ? Now : _dueNs;
+            StartIfDue();
+            round = _round ?? Task.CompletedTask;
         }
 
         // The probe may have used up its time, and a peer that has the document open says so at once.
-        await pass.WaitAsync(TimeSpan.FromMilliseconds(GraceMs), Ambient.Time, CancellationToken.None)
+        await round.WaitAsync(TimeSpan.FromMilliseconds(GraceMs), Ambient.Time, CancellationToken.None)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await pass.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return isOverdue && !pass.IsCompleted
+        await round.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // Only a start or an outage makes the holder unready. Steady use could otherwise do so to all replicas.
+        return !round.IsCompleted && peers is not []
+            && peers.All(peer => host.Loop.PeerMonitor!.ReachOf(peer).SinceNs > Volatile.Read(ref _coveredNs))
             ? "this replica is copying documents to a peer, because no other replica may have their latest changes"
             : null;
     }
 
-    /// <summary>The engine stops: a last pass takes the changes since the last probe, within the close timeout.
-    /// </summary>
-    internal Task HandOverAsync()
+    private void Check()
     {
         lock (_gate)
         {
-            return _handover ??= _isProbed && Turns.OnlyCopies.Ids is not []
-                ? Task.Run(LastPassAsync).WaitAsync(host.Options.CloseTimeout, Ambient.Time)
-                : Task.CompletedTask;
-        }
-    }
-
-    private async Task LastPassAsync()
-    {
-        uint[] ids = [.. Turns.OnlyCopies.Ids.Where(documents.IsStored).Except(host.ListDeclared().Keys)];
-        bool[] confirmed = await Task.WhenAll(ids.Select(id => IsConfirmedAsync(documents.Find(id), GraceMs)))
-            .ConfigureAwait(false);
-        ids = [.. ids.Where((_, i) => !confirmed[i])];
-        if (ids is [] || !host.Standing.Current.MayServe)
-        {
-            return;
-        }
-
-        IEnumerable<uint> peers = host.Members.Select(static it => it.Replica)
-            .Where(peer => peer != _self && host.Loop.PeerMonitor!.StatusOf(peer).IsReachable);
-        Task pass;
-        lock (_gate)
-        {
-            Task earlier = _pass;
-            pass = _pass = Task.Run(async () =>
+            if (_round is not null)
             {
-                await earlier.ConfigureAwait(false);
-                await PassAsync(ids, [.. peers]).ConfigureAwait(false);
-            });
-        }
+                return;
+            }
 
-        await pass.ConfigureAwait(false);
+            (long links, ulong progress) = Observe();
+            if (links != _seen.Links || (!Turns.Holders.IsEmpty && Turns.Holders.Ids.Any(documents.HasLeft)))
+            {
+                Schedule();
+            }
+            else if (progress != _seen.Progress)
+            {
+                // A keeper may have given up, which matters only once there are changes.
+                _dueNs = long.Min(_dueNs, Now + PauseNs);
+            }
+
+            _coveredNs = _dueNs == long.MaxValue ? Now : _coveredNs;
+            StartIfDue();
+        }
     }
 
-    private async Task PassAsync(uint[] ids, uint[] peers)
+    /// <summary>Checksums of the links and of the open documents. Allocates nothing.</summary>
+    private (long Links, ulong Progress) Observe()
     {
-        long beganNs = Now;
-        int copied = 0;
-        List<uint> willing = [.. peers];
+        (long links, ulong progress) = (0, 0);
+        foreach (uint peer in _peers)
+        {
+            (bool isUp, long sinceNs) = host.Loop.PeerMonitor!.ReachOf(peer);
+            links = unchecked(links + (isUp && !documents.HasLeft(peer) ? sinceNs + 1 : 0));
+        }
+
+        foreach (DocumentOpening opening in _open)
+        {
+            progress = unchecked(progress + opening.Progress);
+        }
+
+        return (links, progress);
+    }
+
+    private void StartIfDue() => _round ??= Now >= _dueNs ? Task.Run(RunAsync) : null;
+
+    private async Task RunAsync()
+    {
+        bool isPlaced = false;
+        bool isMember = host.Standing.Current.Kind == StandingKind.Member;
         try
         {
-            foreach (uint id in ids)
+            _tried.Clear();
+            _stalled.Clear();
+            while (!await StepAsync().ConfigureAwait(false) && !host.Loop.Shard.Housekeeping!.IsStopped)
             {
-                copied += await TryCopyAsync(id, willing).ConfigureAwait(false) ? 1 : 0;
+                await Ambient.Delay(PollMs).ConfigureAwait(false);
             }
+
+            isPlaced = _peers is [] || (_tried.Count == 0 && _keepers.Values.All(static it => it.Replica != 0));
         }
         catch (Exception error)
         {
-            // A background task: the error is logged, and a later probe starts the next pass.
+            // A background task: the error is logged, and the round is repeated.
             if (host.Loop.Fault is null && error is not ObjectDisposedException)
             {
                 host.Options.Report(LogEvent.OnlyCopy, $"cannot copy documents to a peer: {error.Message}");
             }
         }
 
-        loans.End(_self);
         lock (_gate)
         {
-            (_coveredNs, _retryNs) = (beganNs, copied < ids.Length ? Now + StallNs : Now);
+            _retryNs = long.Clamp(2 * _retryNs, PauseNs / 4, RetryNsMax);
+            _dueNs = isPlaced ? _dueNs : long.Min(_dueNs, Now + _retryNs);
+            (_round, _coveredNs) = (null, isMember && Observe().Links == _seen.Links ? Now : _coveredNs);
+            StartIfDue();
         }
     }
 
-    /// <param name="peers">Loses those that stall, so that each delays a pass only once.</param>
-    private async Task<bool> TryCopyAsync(uint id, List<uint> peers)
+    /// <returns>True if nothing is left to wait for.</returns>
+    private async Task<bool> StepAsync()
     {
-        foreach (uint peer in peers.ToArray())
+        lock (_gate)
         {
-            (ulong Progress, long AtNs) last = (0, Now);
-            while (await loans.RequestAsync(peer, id).ConfigureAwait(false) is { } progress
-                && await loans.LendAsync(_self, id, default).ConfigureAwait(false) is { } own)
-            {
-                if ((progress == DocumentLoans.InUse && !own.IsBorrowed)
-                    || await IsConfirmedAsync(own, RenewalMs).ConfigureAwait(false))
-                {
-                    return true;
-                }
-
-                last = progress == last.Progress && !own.IsRecovering ? last : (progress, Now);
-                if (Now - last.AtNs > StallNs)
-                {
-                    _ = peers.Remove(peer);
-                    break;
-                }
-            }
+            _dueNs = long.MaxValue;
         }
 
-        return false;
+        await RecheckAsync().ConfigureAwait(false);
+        uint[] marked = [.. Turns.OnlyCopies.Ids.Where(documents.IsStored).Except(host.ListDeclared().Keys)];
+        _open = [.. marked.Select(documents.Find).OfType<DocumentOpening>().Where(static it => !it.IsBorrowed)];
+        _peers = marked is [] && _keepers.Count == 0
+            ? []
+            : [.. host.Members.Select(static it => it.Replica).Where(peer => peer != _self).Order()];
+        _seen = Observe();
+
+        // One at a time, because the application may have closed them to save memory.
+        uint[] open = Array.ConvertAll(_open, static it => it.Identity.Id);
+        uint[] closed =
+        [
+            .. marked.Except(open).Except(_tried).Where(id => documents.Find(id) is not { IsConfirmed: true })
+                .OrderByDescending(_keepers.ContainsKey).Take(1),
+        ];
+        bool isSettled = await ChooseKeepersAsync([.. closed.Concat(open).Take(DocumentLoans.DocumentsMax)])
+            .ConfigureAwait(false);
+        foreach (DocumentOpening opening in _open.Where(it => !_keepers.GetValueOrDefault(it.Identity.Id).IsAwaited))
+        {
+            _ = opening.Placed.TrySetResult();
+        }
+
+        await ReopenAsync(closed).ConfigureAwait(false);
+        return isSettled && closed is [];
     }
 
-    /// <summary>Waits a limited time for that. A closed document is not confirmed.</summary>
-    private static async Task<bool> IsConfirmedAsync(DocumentOpening? own, int waitMs)
+    /// <summary>Counts the documents as only copies again, if a replica has left that may have held the other.
+    /// </summary>
+    private async Task RecheckAsync()
     {
-        if (own?.Replication is not { } document)
+        if (Array.FindAll(Turns.Holders.Ids, documents.HasLeft) is not [_, ..] gone)
         {
-            await Ambient.Delay(PollMs).ConfigureAwait(false);
-            return false;
+            return;
         }
 
+        DocumentOpening[] open = documents.All;
+        Array.ForEach(open, static it => it.IsConfirmed = false);
+        UnopenedGroup[] closed = await host.ListClosedAsync(default).ConfigureAwait(false);
+        IEnumerable<uint> ids = closed.Select(static it => it.Id).Concat(open.Select(static it => it.Identity.Id));
+        foreach (uint id in ids.Where(id => documents.NameOf(id) is not null))
+        {
+            Turns.OnlyCopies.Add(id);
+        }
+
+        Array.ForEach(gone, replica => Turns.Holders.Remove(replica));
+    }
+
+    /// <summary>Sends the last choice to the peers, and chooses again from their replies.</summary>
+    /// <returns>True if the choice stands, and its keepers replicate.</returns>
+    private async Task<bool> ChooseKeepersAsync(uint[] ids)
+    {
+        Dictionary<uint, Keeper> sent = _keepers;
+        uint[] up = Array.FindAll(_peers, peer => host.Loop.PeerMonitor!.ReachOf(peer).IsUp);
+        Keeper[][] replies = await Task.WhenAll(up.Select(
+            peer => loans.RequestAsync(peer, ids, id => sent.GetValueOrDefault(id).Lender == peer)))
+            .ConfigureAwait(false);
+        _keepers = ids.Index().ToDictionary(static it => it.Item, it => Choose(
+            sent.GetValueOrDefault(it.Item), replies.Select(reply => reply[it.Index])));
+        _stalled.UnionWith(from it in _keepers.Values where Now - it.SinceNs > StallNs select it.Replica);
+        return _keepers.All(it => !it.Value.IsAwaited && it.Value.Lender == sent.GetValueOrDefault(it.Key).Lender);
+    }
+
+    private Keeper Choose(Keeper last, IEnumerable<Keeper> offers)
+    {
+        Keeper best = offers
+            .Where(it => it.State != LoanState.Refused && !(it.IsAwaited && _stalled.Contains(it.Replica)))
+            .DefaultIfEmpty().MaxBy(it => (it.State, it.Replica == last.Replica));
+        return best.IsAwaited && (best.Replica, best.State) == (last.Replica, last.State) ? last : best;
+    }
+
+    /// <summary>Keeps a closed document open here until its keeper has confirmed it, or stalls.</summary>
+    /// <param name="closed">That document, or none.</param>
+    private async Task ReopenAsync(uint[] closed)
+    {
+        Keeper[] own = await loans.RequestAsync(_self, closed, id => _keepers[id].Replica != 0)
+            .ConfigureAwait(false);
+        if (closed is not [uint id])
+        {
+            return;
+        }
+
+        DocumentOpening? opening = documents.Find(id);
+        bool isConfirmed = await IsConfirmedAsync(opening).ConfigureAwait(false);
+        Keeper keeper = _keepers[id];
+        bool isLoading = keeper.IsAwaited || opening is { IsRecovering: true };
+        _advanced = (id, keeper.Progress) == _advanced.Seen && !isLoading ? _advanced : ((id, keeper.Progress), Now);
+        if (isConfirmed || keeper.Replica == 0 || own[0].State == LoanState.Refused || Now - _advanced.AtNs > StallNs)
+        {
+            opening?.IsConfirmed = isConfirmed;
+            _ = _tried.Add(id);
+            _advanced = default;
+        }
+    }
+
+    private static async Task<bool> IsConfirmedAsync(DocumentOpening? opening)
+    {
         using var timeout = new CancellationTokenSource();
-        Ambient.CancelAfter(timeout, TimeSpan.FromMilliseconds(waitMs));
-        return await document.Copies.CompareAsync(static it => !it.IsOnlyCopy, timeout.Token).ConfigureAwait(false)
-            is { IsOnlyCopy: false };
+        Ambient.CancelAfter(timeout, TimeSpan.FromMilliseconds(GraceMs));
+        Copies? copies = opening?.Replication is { } document
+            ? await document.Copies.CompareAsync(static it => !it.IsOnlyCopy, timeout.Token).ConfigureAwait(false)
+            : null;
+        return copies is { IsOnlyCopy: false };
     }
 }

@@ -221,17 +221,19 @@ public sealed class CopiesTests
         await notes[0].CloseAsync();
         Assert.Equal(40, (await notes[1].Set("numbers").ReadAsync()).Value!.Count);
 
+        // Short of memory for 30 seconds, the peers keep no spare copy.
+        Array.ForEach([1, 2], id => SpareCopyTests.ExhaustMemory(EngineOf(site, id)));
         await notes[1].CloseAsync();
         _ = await notes[2].Set("numbers").AddAsync("alone");
         await notes[2].CloseAsync();
         await site.KillAsync(3);
         await site.StartAsync(3);
         await site.AuditWritesAsync();
+        SpareCopyTests.ExhaustMemory(EngineOf(site, 3));
         Document reopened = await OpenAsync(1);
         BackupSummary backup = await EngineOf(site, 1).BackupAsync(System.IO.Stream.Null);
         Assert.Contains("part of 'notes', which replica 3", Assert.Single(backup.Warnings), StringComparison.Ordinal);
 
-        // The first probe also has the changes passed on.
         Assert.Matches("Degraded.*notes: it was closed with changes", $"{await site.Deployment.CheckAsync(3)}");
         await site.ReachAsync(HealthStatus.Healthy);
         Assert.Contains("alone", (await reopened.Set("numbers").ReadAsync()).Value!);

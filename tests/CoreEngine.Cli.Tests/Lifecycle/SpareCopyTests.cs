@@ -87,8 +87,10 @@ public sealed class SpareCopyTests
     public async Task A_spare_copy_closes_again_and_prevents_no_backup()
     {
         await using Site site = await FormAsync();
-        _ = await (await OpenAsync(site, 3)).Set("words").AddAsync("last");
+        Document notes = await OpenAsync(site, 3);
+        _ = await notes.Set("words").AddAsync("last");
         await site.ReachAsync(HealthStatus.Healthy);
+        await notes.CloseAsync();
         await Ambient.Delay(35_000);
         Assert.DoesNotContain(EngineOf(site, 1).Host.Documents.All, static it => it.IsBorrowed);
         Assert.Equal(HealthStatus.Healthy, (await site.Deployment.CheckAsync(3)).Status);

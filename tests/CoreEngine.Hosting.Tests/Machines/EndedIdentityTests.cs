@@ -77,6 +77,8 @@ public sealed class EndedIdentityTests
         Assert.Equal(Outcome.Acknowledged, (await documents[1].Counter("n").AddAsync(7)).Outcome);
         await documents[1].CloseAsync();
 
+        // The engines keep it open until replica 1 has the change.
+        await Ambient.Delay(TimeSpan.FromSeconds(5));
         ReplicaChangeResult refused = await cluster.TryChangeAsync(1, [], [2]);
         Assert.Equal(Outcome.Refused, refused.Outcome);
         Assert.Contains("replica 2 stores 'notes'", refused.Message, StringComparison.Ordinal);

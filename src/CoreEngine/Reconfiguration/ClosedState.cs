@@ -62,6 +62,14 @@ internal static class ClosedState
             + "replica's disk, and open the group there, or delete it")
         .FirstOrDefault();
 
+    /// <summary>Only groups record a removal, so with all of them closed it would change nothing.</summary>
+    internal static string? FindUnrecorded(ChangePlan plan, Group[] open, UnopenedGroup[] closed) =>
+        (from stored in open is [] ? closed : []
+         from replica in plan.Remove
+         where plan.Retires(replica) && stored.Members.Find(replica) is not null
+         select $"replica {replica} cannot be removed while no group is open. Open '{stored.Label}' on every replica")
+        .FirstOrDefault();
+
     private static bool HasVoter(UnopenedGroup group, Newcomer newcomer) =>
         group.Members.Find(newcomer.Replica) is { IsVoter: true }
         && group.Members.Lists(newcomer.Replica, newcomer.Incarnation);

@@ -166,6 +166,7 @@ internal sealed class GroupSteps(
         UnopenedGroup[] closed = Array.FindAll(unopened, host.IsClosed);
         return new(
             coordinator.FindObstacle(changes.Pending, groups)
+                ?? ClosedState.FindUnrecorded(_plan, groups, caller == _self ? closed : [])
                 ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
             [.. from it in groups from heir in HeirsIn(it) select new GroupJoin(heir.Replica, it.Number, it.Name)],

@@ -191,6 +191,22 @@ public sealed class CopiesTests
     }
 
     [SimulatedFact]
+    public async Task A_removal_is_refused_while_no_open_group_could_record_it()
+    {
+        await using Site site = await FormAsync(Parts.Tenant);
+        await CloseTenantAsync(site);
+        await site.KillAsync(2, 3);
+        await site.StartAsync(2);
+        (bool isDone, string reply) = await site.Deployment.AdminAsync(2, "remove", "3");
+
+        Assert.False(isDone, reply);
+        Assert.Contains("no group is open", reply, StringComparison.Ordinal);
+        await ((HostedDeployment)site.Deployment).SetTenantAsync(isOpen: true);
+        await UntilAsync(() => site.AdminAsync(2, "remove", "3"));
+        Assert.Equal(2, EngineOf(site, 2).Members.Count);
+    }
+
+    [SimulatedFact]
     public async Task A_newcomer_names_the_group_to_open_if_all_are_closed()
     {
         await using Site site = await FormAsync(Parts.Tenant);

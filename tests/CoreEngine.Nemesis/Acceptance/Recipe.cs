@@ -37,6 +37,7 @@ internal sealed class Recipe
         // The run starts the pods and publishes their names as Kubernetes does with these lines.
         _ = Find(text, $@"^  replicas: {settings["Replicas"]}\b");
         _ = Find(text, "^  podManagementPolicy: Parallel");
+        _ = Find(text, @"^  updateStrategy: \{ type: OnDelete");
         _ = Find(text, $@"name: {service} \}}\nspec:\n  clusterIP: None\n  publishNotReadyAddresses: true");
         return new()
         {
@@ -54,7 +55,7 @@ internal sealed class Recipe
         Settings = Pairs(text, @"^Environment=CoreEngine__(\w+)=(.*)"),
         DnsName = static replica => $"node{replica}",
         DataVolume = $"/var/lib/{Find(text, "^StateDirectory=(.*)")}",
-        BackupVolume = Find(text, "^ReadWritePaths=(.*)"),
+        BackupVolume = Find(text, "^ReadWritePaths=-(.*)"),
         SecretVolume = Find(text, "^EnvironmentFile=-(.*)/"),
     };
 

@@ -1,5 +1,5 @@
 # The pod's name selects the replica: orders-0 is replica 1.
-# The settings are not in the pod template, so a change starts no rolling update. That would stall at a retired pod.
+# Applying this file restarts no pod. See docs/operations/systemd-and-kubernetes.md for how to roll a change out.
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: orders }
@@ -44,6 +44,8 @@ spec:
   serviceName: orders-peers
   replicas: 3 # Raise it with CoreEngine__Replicas. Lower it only after the last pods have been retired.
   podManagementPolicy: Parallel # One pod alone never becomes ready.
+  # With Parallel, a rolling update restarts a pod although another one is down, which takes the quorum away.
+  updateStrategy: { type: OnDelete }
   selector: { matchLabels: { app: orders } }
   template:
     metadata: { labels: { app: orders } }
@@ -60,6 +62,11 @@ spec:
           envFrom:
             - configMapRef: { name: orders }
             - secretRef: { name: orders-admin } # Holds AdminPassword.
+          # The engine derives its memory budget from the limit. There is no CPU limit, because throttling delays
+          # heartbeats.
+          resources:
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 1Gi }
           lifecycle: { preStop: { sleep: { seconds: 10 } } } # Serves until the Service has dropped the pod.
           startupProbe: { httpGet: { path: /health/live, port: 8080 }, periodSeconds: 5, failureThreshold: 120 }
           livenessProbe: { httpGet: { path: /health/live, port: 8080 }, timeoutSeconds: 5 }

@@ -389,7 +389,7 @@ public sealed record GroupOptions
     internal ulong RemovedAt { get; init; }
 
     /// <summary>The commands that a typed state machine rejects without running them. Each is named by the token in
-    /// the fault that it caused. Set it on all replicas, until each has taken a snapshot.</summary>
+    /// the fault that it caused. Set it on all replicas. Each records it, so remove it once all are ready.</summary>
     public IReadOnlyList<string> SkipCommands { get; init; } = [];
 
     /// <summary>Whether the proposing thread compresses commands of 4 KiB or more with LZ4, if that saves an eighth and

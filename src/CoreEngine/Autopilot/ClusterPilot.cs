@@ -204,7 +204,8 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         }
     }
 
-    /// <summary>The newcomers' health then says what the change waits for, which only the coordinator knows.</summary>
+    /// <summary>The replicas that are to join or leave then say what the change waits for, which only the coordinator
+    /// knows.</summary>
     private void ReportSlowChange(MembershipPlan plan)
     {
         ReplicaChange? change = changes.Pending;
@@ -212,9 +213,11 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         {
             _progress = (change?.Status, Now);
         }
-        else if (change is { Add: [{ Replica: var id }] } && Now - _progress.SinceNs > SlowNs)
+        else if (change is not null && Now - _progress.SinceNs > SlowNs)
         {
-            foreach (uint waiting in plan.Add.Append(id))
+            uint[] newcomers = [.. change.Add.Select(static it => it.Replica)];
+            uint id = newcomers.Concat(change.Remove).FirstOrDefault();
+            foreach (uint waiting in plan.Add.Concat(plan.Retire).Concat(newcomers is [_] ? newcomers : []))
             {
                 _ = plan.Obstacles.TryAdd(waiting, $"the change of replica {id} waits: {change.Status}");
             }

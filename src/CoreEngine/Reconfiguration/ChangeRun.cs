@@ -162,7 +162,8 @@ internal sealed class ChangeRun(
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
         _unhealed = FindUnhealed(replies);
-        string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
+        string? obstacle = ObstacleIn(replies)
+            ?? await FindUnopenedAsync([.. replies.SelectMany(static reply => reply.Joins)]).ConfigureAwait(false);
         return obstacle ?? FindClosed(replies) ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
     }
 
@@ -330,7 +331,7 @@ internal sealed class ChangeRun(
         }
     }
 
-    private string? FindUnopened(GroupJoin[] joins)
+    private async Task<string?> FindUnopenedAsync(GroupJoin[] joins)
     {
         Array.ForEach(joins, join => plan.Add.First(it => it.Replica == join.Replica).Groups.Add(join.Group));
         IEnumerable<(uint Replica, uint Group)> unopened =
@@ -345,7 +346,8 @@ internal sealed class ChangeRun(
         }
 
         string? name = joins.FirstOrDefault(it => it.Group == missing)?.Name
-            ?? GroupSteps.GroupsOf(host).FirstOrDefault(it => it.Number == missing)?.Name;
+            ?? GroupSteps.GroupsOf(host).FirstOrDefault(it => it.Number == missing)?.Name
+            ?? Array.Find(await host.ListClosedAsync(default).ConfigureAwait(false), it => it.Id == missing)?.Label;
         return $"group '{name ?? $"{missing}"}' is not running on replica {at}. Open it there, or retire that replica";
     }
 

@@ -1,5 +1,6 @@
 using System.IO;
 using System.Linq;
+using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
 using CoreEngine.Simulation.Engines;
@@ -69,9 +70,30 @@ public sealed class StandingTests
             (await Task.WhenAll(site.Running.Select(site.Deployment.CoordinatesAsync))).Contains(true);
     }
 
-    private static async Task<Site> FormAsync(int replicas)
+    [SimulatedFact]
+    public async Task A_replica_whose_retirement_waits_for_another_change_says_why()
     {
-        var site = new Site(new HostedDeployment(Parts.Named)) { ChooseEnding = static () => Ending.PowerCut };
+        await using Site site = await FormAsync(5, Parts.Group | Parts.Tenant);
+        var hosts = (HostedDeployment)site.Deployment;
+        await site.WipeAsync([4]);
+        await site.StartAsync(4);
+        await UntilAsync(async () => (await Task.WhenAll(site.Running.Select(hosts.CoordinatesAsync))).Contains(true));
+        await hosts.SetTenantAsync(isOpen: false);
+
+        site.Replicas = 4;
+        foreach (int id in new[] { 1, 2, 3, 5 })
+        {
+            await site.KillAsync(id);
+            await site.StartAsync(id);
+        }
+
+        await site.UntilAsync(async () => await hosts.CheckAsync(5) is var health
+            && Regex.IsMatch(health.Text, "the change of replica 4 waits: .*'tenant'") ? null : $"{health}");
+    }
+
+    private static async Task<Site> FormAsync(int replicas, Parts parts = Parts.Named)
+    {
+        var site = new Site(new HostedDeployment(parts)) { ChooseEnding = static () => Ending.PowerCut };
         await new Operator(site, new(1)).FormAsync(replicas);
         return site;
     }

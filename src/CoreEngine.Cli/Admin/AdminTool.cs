@@ -202,7 +202,7 @@ internal static class AdminTool
             return ExitCode.Ok;
         }
 
-        if (text.Split(' ', 2) is [ReplicaAdmin.UnfinishedWord, var message])
+        if (text.Split(' ', 2) is [ReplicaAdmin.UnfinishedWord or "UNKNOWN", var message])
         {
             Fail("unknown", message, asJson);
             return ExitCode.Fault;

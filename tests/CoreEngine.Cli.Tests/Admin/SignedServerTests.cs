@@ -191,6 +191,7 @@ public sealed class SignedServerTests : IDisposable
             async () => (await ToolAsync(["admin", .. words, "--connect", $"{first.Client}"])).Code == ExitCode.Ok);
 
         await UntilAsync(() => RepliesAsync("UNKNOWN", first, "CE.ADMIN", "REMOVE", "4"));
+        Assert.Equal(ExitCode.Fault, (await ToolAsync(["admin", "remove", "4", "--connect", $"{first.Client}"])).Code);
         await RunAsync("withdraw");
         await UntilAsync(() => RepliesAsync("UNKNOWN", cluster.Replicas[1], "CE.ADMIN", "REMOVE", "4"));
         await VotersAsync(first, 1, 2, 3, 4);

@@ -70,6 +70,13 @@ internal static class CertificatesCommand
     private static int Issue(
         TestCertificateFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life)
     {
+        if (File.Exists(files.Trust) && !File.Exists(files.AuthorityKey))
+        {
+            throw new BadInputException(
+                $"--out: {directory} has a trust.pem but no authority.key, and the replicas would reject certificates "
+                + "from a new CA; put the key back, rotate the CA with --new-authority, or choose another directory");
+        }
+
         bool isNew = files.EnsureAuthority(cluster);
         for (uint replica = 1; replica <= replicas; replica++)
         {

@@ -34,6 +34,21 @@ public sealed class RepairTests
     }
 
     [Fact]
+    public async Task Certificates_without_their_key_keep_the_trusted_root_through_a_rotation()
+    {
+        using var files = new ScratchDirectory();
+        string[] renew = ["certificates", "--cluster", "shop", "--out", files.Path];
+        Assert.Equal(ExitCode.Ok, await Program.Main(renew));
+        string root = await File.ReadAllTextAsync(files.Sub("trust.pem"));
+        File.Delete(files.Sub("authority.key"));
+
+        Assert.Equal(ExitCode.BadInput, await Program.Main(renew));
+        Assert.Equal(ExitCode.Ok, await Program.Main([.. renew, "--new-authority"]));
+        Assert.Equal(ExitCode.Ok, await Program.Main(renew));
+        Assert.StartsWith(root, await File.ReadAllTextAsync(files.Sub("trust.pem")), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_lone_replica_keeps_the_schema_of_a_faulty_release_and_migrates_it()
     {
         await using var cluster = new DiskCluster(1);

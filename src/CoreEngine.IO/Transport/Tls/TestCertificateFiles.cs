@@ -21,7 +21,7 @@ internal sealed class TestCertificateFiles(string directory)
     /// <summary>The current CA's certificate.</summary>
     internal string Authority => Path.Combine(directory, "authority.pem");
 
-    private string AuthorityKey => Path.Combine(directory, "authority.key");
+    internal string AuthorityKey => Path.Combine(directory, "authority.key");
 
     /// <summary>A replica's three files.</summary>
     internal CredentialFiles Of(uint replica)

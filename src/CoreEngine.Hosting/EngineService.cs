@@ -197,9 +197,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
                 : $"Otherwise set {settings.Path}:FormatIfEmpty to true, or";
             throw new EngineOpenException(
                 $"The data directory {options.Directory} is not formatted. If this replica has run before, check that "
-                + $"its volume is mounted. {remedy} run 'coreengine "
-                + $"format {options.Directory} --replica {options.Replica} --cluster "
-                + $"{options.Cluster?.ToString() ?? "ID"}'.");
+                + $"its volume is mounted. {remedy} run '{options.FormatCommand}"
+                + $"{(options.Cluster is null ? " --cluster ID" : "")}'.");
         }
     }
 }

@@ -107,6 +107,8 @@ public sealed record EngineOptions
 
     internal const int DefaultCrowdedGroups = 64;
 
+    private const long DefaultSegmentBytes = 64L * 1024 * 1024;
+
     /// <summary>With this many active groups, a shard slows heartbeats and turns in slices. Lower in tests.</summary>
     internal int CrowdedGroups { get; init; } = DefaultCrowdedGroups;
 
@@ -136,7 +138,7 @@ public sealed record EngineOptions
     public TimeSpan PeerWarningAfter { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>The log segment size, as formatted: a multiple of 1 MiB up to 1 GiB. The default is 64 MiB.</summary>
-    public long SegmentBytes { get; init; } = 64L * 1024 * 1024;
+    public long SegmentBytes { get; init; } = DefaultSegmentBytes;
 
     /// <summary>The number of shards, from 1 (the default) to 64. Each has its own thread, log and connections. It must
     /// match the formatted directory and the other replicas. Restoring a backup can raise it.</summary>
@@ -176,6 +178,12 @@ public sealed record EngineOptions
 
     /// <summary>False for a replica in memory, and for the simulator's shards, which run without an engine.</summary>
     internal bool HasDirectory => Memory is null && Budget is not null;
+
+    /// <summary>The command that prepares a directory which these options can open.</summary>
+    internal string FormatCommand => $"coreengine format {Directory} --replica {Replica}"
+        + (Cluster is { } cluster ? $" --cluster {cluster}" : "")
+        + (Shards == 1 ? "" : $" --shards {Shards}")
+        + (SegmentBytes == DefaultSegmentBytes ? "" : $" --segment-bytes {SegmentBytes}");
 
     /// <summary>The disk I/O backend. The default is <see cref="DiskRing.Auto"/>.</summary>
     public DiskRing DiskRing { get; init; }

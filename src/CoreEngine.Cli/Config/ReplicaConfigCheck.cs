@@ -50,11 +50,11 @@ internal static class ReplicaConfigCheck
         }
 
         VerifyPeers(config, complaints);
-        complaints.Require(
-            !needsDirectory || Directory.Exists(config.Directory),
-            "directory",
-            $"{config.Directory} does not exist; create it with 'coreengine format {config.Directory} --replica "
-                + $"{config.Replica}'");
+        if (needsDirectory && !Directory.Exists(config.Directory))
+        {
+            string command = config.ToEngineOptions(static _ => { }).FormatCommand;
+            complaints.Add("directory", $"{config.Directory} does not exist; create it with '{command}'");
+        }
     }
 
     private static string KeyOf(string option) => option == nameof(EngineOptions.InSyncTimeout)

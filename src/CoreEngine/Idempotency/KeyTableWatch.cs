@@ -44,7 +44,8 @@ internal sealed class KeyTableWatch(ShardContext shard, GroupContext group, Appl
         string remedy = applier.Sessions.HasSignedEntries
             ? "propose through more replicas, since each may fill only its share, or move to a new group with a larger "
                 + "GroupOptions.MaxIdempotencyKeys"
-            : group.Options.KeyScale is null && keys!.Scale < KeyCapacity.ScaleMax
+            : keys!.Scale >= KeyCapacity.ScaleMax ? "spread the commands over several groups"
+            : group.Options.KeyScale is null
             ? "let it grow, for which every member must be online, upgraded and have space in its memory budget, or "
                 + "set GroupOptions.MaxIdempotencyKeys"
             : "raise GroupOptions.MaxIdempotencyKeys on every replica, which takes effect once all members are online "

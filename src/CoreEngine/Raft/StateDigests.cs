@@ -147,8 +147,8 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
             Divergence.Stop(
                 group.Context,
                 $"the state of group '{group.Name}' after index {point.Index} has diverged from that of most voters: "
-                + $"{digests}; this replica has stopped: find what is not deterministic in its machine, or restore it "
-                + "from its peers");
+                + $"{digests}; this replica has stopped: find what is not deterministic in its state machine, then "
+                + "replace the replica with an empty directory while the others run");
             return;
         }
 

@@ -284,8 +284,7 @@ internal sealed class EngineHost : IEngineHost
         if (!Directory.Exists(options.Directory))
         {
             throw new EngineOpenException(
-                $"the data directory {options.Directory} does not exist; run "
-                + $"'coreengine format {options.Directory} --replica {options.Replica}' first");
+                $"the data directory {options.Directory} does not exist; run '{options.FormatCommand}' first");
         }
 
         ReplicaStanding.RequireNotStopped(options);

@@ -34,6 +34,26 @@ public sealed class RepairTests
     }
 
     [Fact]
+    public async Task The_advised_format_command_suits_the_options()
+    {
+        using var files = new ScratchDirectory();
+        var options = new EngineOptions
+        {
+            Replica = 2,
+            Directory = files.Sub("data"),
+            Listen = new(System.Net.IPAddress.Loopback, 0),
+            Cluster = new(7, 9),
+            Shards = 2,
+            SegmentBytes = 1 << 20,
+        };
+        var error = await Assert.ThrowsAsync<EngineOpenException>(async () => await Engine.OpenAsync(options));
+
+        Assert.Equal(ExitCode.Ok, await Program.Main(error.Message.Split('\'')[1].Split(' ')[1..]));
+        await using Engine engine = await Engine.OpenAsync(options);
+        Assert.Equal(2, engine.Host.Shards.Length);
+    }
+
+    [Fact]
     public async Task Certificates_without_their_key_keep_the_trusted_root_through_a_rotation()
     {
         using var files = new ScratchDirectory();

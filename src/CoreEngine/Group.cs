@@ -308,7 +308,7 @@ public sealed partial class Group
 
         var source = QuerySource<IStateMachine, bool, bool>.Rent(static (_, argument) => argument, true, level);
         var result = new ValueTask<ReadResult>(source, source.Await(cancellationToken));
-        Submit(source);
+        _runtime.Inbox.Submit(source);
         return result;
     }
 
@@ -339,7 +339,7 @@ public sealed partial class Group
         cancellationToken.ThrowIfCancellationRequested();
         var source = QuerySource<TMachine, TArgument, TResult>.Rent(query, argument, level);
         var result = new ValueTask<QueryResult<TResult>>(source, source.Await(cancellationToken));
-        Submit(source);
+        _runtime.Inbox.Submit(source);
         return result;
     }
 
@@ -454,14 +454,5 @@ public sealed partial class Group
 
         long second = HeapBudget.NowMs / 1000;
         return Interlocked.Exchange(ref _keyPassedAt, second) == second ? full : default;
-    }
-
-    private void Submit(IReadRequest read)
-    {
-        if (!_runtime.Inbox.TryEnqueue(read, out Refusal refusal))
-        {
-            read.Run(_runtime.Machine, ReadResult.Refused(refusal));
-            read.Resume();
-        }
     }
 }

@@ -9,6 +9,7 @@ using CoreEngine.Proposals;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
 using CoreEngine.Telemetry;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Loop;
 
@@ -88,7 +89,11 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         }
 
         SkipDelayIfMemory(level);
-        loop.Parking.ProposalArrived(group);
+        if (terms.Mode != ResumeMode.Batched)
+        {
+            loop.Parking.ProposalArrived(group);
+        }
+
         isQueued = true;
         return task;
     }
@@ -148,24 +153,26 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         return true;
     }
 
-    /// <summary>Any thread: hands a read to the shard.</summary>
-    internal bool TryEnqueue(IReadRequest request, out Refusal refusal)
+    /// <summary>Any thread: hands a read to the shard, or completes it with a refusal.</summary>
+    internal void Submit(IReadRequest request)
     {
         request.Observe(_monitor, _context.Name);
-        if (_context.IsStopped(out refusal) || IsWitness(out refusal))
-        {
-            return false;
-        }
 
-        if (!group.Reads.Inbox.TryEnqueue(request))
+        // Once it is queued, the request may complete and be reused.
+        bool isBatched = request.Mode == ResumeMode.Batched;
+        if (!TryEnqueue(request, out Refusal refusal))
         {
-            refusal = new Refusal(RefusalCode.QueueFull, ReadInbox.Capacity);
-            return false;
+            request.Run(group.Machine, ReadResult.Refused(refusal));
+            request.Resume();
         }
-
-        loop.Parking.RequestArrived(group);
-        return true;
+        else if (!isBatched)
+        {
+            loop.Parking.RequestArrived(group);
+        }
     }
+
+    /// <summary>Any thread.</summary>
+    internal CallBatch CreateBatch() => new(loop, group);
 
     /// <summary>Any thread: starts a membership operation in the group's next turn.</summary>
     internal void PostToShard(
@@ -232,6 +239,17 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         int limit = int.Min(_commandBytesMax, _queue.PayloadBytesMax - EntryIdentity.BytesMax);
         refusal = length > limit ? new Refusal(RefusalCode.EntryTooLarge, (ulong)length, (ulong)limit) : default;
         return length > limit;
+    }
+
+    private bool TryEnqueue(IReadRequest request, out Refusal refusal)
+    {
+        if (_context.IsStopped(out refusal) || IsWitness(out refusal))
+        {
+            return false;
+        }
+
+        refusal = group.Reads.Inbox.TryEnqueue(request) ? default : new(RefusalCode.QueueFull, ReadInbox.Capacity);
+        return refusal.Code == RefusalCode.None;
     }
 
     private bool TryScreen(

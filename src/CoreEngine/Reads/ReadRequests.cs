@@ -64,7 +64,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
 
     public Read Level { get; private set; }
 
-    public ResumeMode Mode { get; private set; }
+    public ResumeMode Mode { get; set; }
 
     public IReadRequest? Next { get; set; }
 

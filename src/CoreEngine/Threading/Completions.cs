@@ -20,6 +20,9 @@ internal enum ResumeMode : byte
     Pool,
     Inline,
     AtOnce,
+
+    /// <summary>At once, for a call of a <c>CallBatch</c>.</summary>
+    Batched,
 }
 
 /// <summary>Resumes callers on workers, up to 256 per work item.</summary>
@@ -48,7 +51,15 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     [ThreadStatic]
     private static Chunk? _resuming;
 
+    /// <summary>The instance that is resuming a batched call on this thread.</summary>
+    [ThreadStatic]
+    private static Completions? _notifying;
+
     private readonly Action<bool> _call = call;
+
+    /// <summary>Wakes the thread whose batched calls have completed since the last dispatch; null if none have.
+    /// </summary>
+    private Action? _wake;
     private Chunk? _free;
     private Chunk? _filling;
     private Chunk? _running;
@@ -79,12 +90,20 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         return chunk is not null && chunk.Owner == this && chunk.TryCoalesceWake();
     }
 
+    /// <summary>Any thread. Within the continuation of a batched call, postpones a wake-up until the turn has
+    /// completed the other calls too. A thread that woke at the first would take them one by one.</summary>
+    /// <returns>False if the caller must wake its thread itself.</returns>
+    internal static bool TryWakeLater(Action wake) =>
+        _notifying is { } completions && ReferenceEquals(completions._wake ??= wake, wake);
+
     /// <summary>Adds a waiting caller whose result is ready.</summary>
     internal void Add(IResumable source, ResumeMode mode = ResumeMode.Pool)
     {
-        if (mode == ResumeMode.AtOnce)
+        if (mode >= ResumeMode.AtOnce)
         {
+            _notifying = mode == ResumeMode.Batched ? this : null;
             source.Resume();
+            _notifying = null;
             return;
         }
 
@@ -99,6 +118,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     /// <summary>Within a turn: sends the callers added so far to workers, unless they will resume inline.</summary>
     internal void Dispatch()
     {
+        WakeBatch();
         if (_filling is { IsInline: false })
         {
             SendAll();
@@ -135,6 +155,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     /// <summary>Sends all added callers to workers, and checks for stuck chunks.</summary>
     internal void Flush(long now)
     {
+        WakeBatch();
         SendAll();
         if (now >= _pollAt)
         {
@@ -152,6 +173,15 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         for (Chunk? chunk = _running; chunk is not null; chunk = chunk.Next)
         {
             chunk.HelpAll(workers);
+        }
+    }
+
+    private void WakeBatch()
+    {
+        if (_wake is { } wake)
+        {
+            _wake = null;
+            wake();
         }
     }
 

@@ -1,10 +1,10 @@
 using System;
 using System.IO;
 using System.Net.Security;
-using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Sockets;
 
 namespace CoreEngine.Cli.Server;
 
@@ -17,8 +17,7 @@ internal sealed class ClientLogin : IDisposable
     private const int NameBytesMax = 1024;
 
     private readonly ServerState _server;
-    private readonly Socket _socket;
-    private readonly NetworkStream _network;
+    private readonly LoopSocket _socket;
     private readonly SslStream? _tls;
 
     /// <summary>Closes a connection that would occupy a slot without ever logging in.</summary>
@@ -26,17 +25,16 @@ internal sealed class ClientLogin : IDisposable
     private volatile bool _isHandshaking;
     private int _failures;
 
-    internal ClientLogin(Socket socket, ServerState server)
+    internal ClientLogin(LoopSocket socket, ServerState server)
     {
         (_socket, _server, Id) = (socket, server, server.Counters.NextClientId());
         Access = server.Security.Anonymous;
-        _network = new NetworkStream(socket, ownsSocket: false);
         _isHandshaking = server.Security.HasTls;
-        _tls = _isHandshaking ? new SslStream(_network) : null;
+        _tls = _isHandshaking ? new SslStream(socket, leaveInnerStreamOpen: true) : null;
         _deadline = _isHandshaking || Access == Access.None ? StartDeadline() : null;
     }
 
-    internal Stream Stream => (Stream?)_tls ?? _network;
+    internal Stream Stream => (Stream?)_tls ?? _socket;
 
     internal Access Access { get; private set; }
 
@@ -53,7 +51,6 @@ internal sealed class ClientLogin : IDisposable
     {
         _deadline?.Dispose();
         _tls?.Dispose();
-        _network.Dispose();
     }
 
     /// <exception cref="IOException">The handshake failed.</exception>
@@ -66,14 +63,17 @@ internal sealed class ClientLogin : IDisposable
 
         try
         {
-            await _tls.AuthenticateAsServerAsync(
-                new SslServerAuthenticationOptions { ServerCertificateContext = _server.Security.Certificate });
+            await _server.Security.RefreshAsync();
+
+            // Signing takes up to milliseconds, for which the other clients must not wait.
+            await Task.Run(() => _tls.AuthenticateAsServerAsync(
+                new SslServerAuthenticationOptions { ServerCertificateContext = _server.Security.Certificate }));
         }
         catch (AuthenticationException error)
         {
             _server.Log(
                 "tls",
-                $"the TLS handshake with client {_socket.RemoteEndPoint} failed; it must use TLS and trust "
+                $"the TLS handshake with client {_socket.Socket.RemoteEndPoint} failed; it must use TLS and trust "
                 + $"clientTlsCertificate: {error.GetBaseException().Message}");
             throw new IOException("The TLS handshake failed.", error);
         }
@@ -104,6 +104,14 @@ internal sealed class ClientLogin : IDisposable
         _ => null,
     };
 
+    /// <summary>Brings the passwords up to date for AUTH or HELLO.</summary>
+    /// <returns>No error reply.</returns>
+    internal async ValueTask<string?> RefreshAsync()
+    {
+        await _server.Security.RefreshAsync();
+        return null;
+    }
+
     /// <returns>The error reply, or null on success. A failure leaves the permissions as they were.</returns>
     /// <remarks>As in Redis, a default user without a password accepts any, if the client names that user.</remarks>
     internal string? Authenticate(ReadOnlySpan<byte> user, ReadOnlySpan<byte> password, bool isNamed = true)
@@ -123,12 +131,12 @@ internal sealed class ClientLogin : IDisposable
         }
 
         _failures++;
-        _server.Log("auth", $"client {_socket.RemoteEndPoint} sent a wrong user name or password");
+        _server.Log("auth", $"client {_socket.Socket.RemoteEndPoint} sent a wrong user name or password");
         return "WRONGPASS invalid username-password pair or user is disabled.";
     }
 
     private Timer StartDeadline() =>
-        new(_ => _socket.Dispose(), null, _server.Security.LoginTimeout, Timeout.InfiniteTimeSpan);
+        new(_ => _socket.Abort(), null, _server.Security.LoginTimeout, Timeout.InfiniteTimeSpan);
 
     private void Grant(Access access)
     {

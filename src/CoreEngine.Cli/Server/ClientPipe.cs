@@ -1,82 +1,118 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Net.Sockets;
-using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
-using PipeRead = System.IO.Pipelines.ReadResult;
+using CoreEngine.Cli.Sockets;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>One connection's input and output. Reads ahead while replies cannot be sent, because many clients send a
 /// whole pipeline before they read.</summary>
-/// <remarks>For one task at a time.</remarks>
-internal sealed class ClientPipe(Socket socket, ClientLogin login, TransferPermit permit, MemoryBudget memory)
+/// <remarks>Loop's thread only.</remarks>
+internal sealed class ClientPipe(
+    LoopSocket socket, ClientLogin login, TransferPermit permit, MemoryBudget memory, Wakeup wakeup)
 {
     /// <summary>A closing connection discards input until it pauses this long, but no longer than the total.</summary>
     private const int LingerPauseMs = 100;
     private const int LingerTotalMs = 2000;
 
+    /// <summary>Replies leave in sends of this size, which is that of the largest TLS record.</summary>
+    private const int SendBytes = 16 * 1024;
+
+    private const ConfigureAwaitOptions IgnoreTimeout =
+        ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
+
     /// <summary>A client that is reading unblocks the send within this time, and so costs no memory.</summary>
     private static readonly TimeSpan ReadAheadDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly PipeReader _input = PipeReader.Create(
-        login.Stream, new StreamPipeReaderOptions(bufferSize: ServerLimits.InputBytes, leaveOpen: true));
+    private readonly TaskWatch _readWatch = new(wakeup);
+    private readonly TaskWatch _flushWatch = new(wakeup);
+
+    /// <summary>The input, from <see cref="_start"/> in the first chunk to <see cref="_end"/> in the last.</summary>
+    private readonly Queue<byte[]> _chunks = [];
+    private byte[] _last = [];
+    private int _start;
+    private int _end;
 
     /// <summary>The input that is not consumed yet. It starts with the bytes that the session is parsing.</summary>
-    private ReadOnlySequence<byte> _held;
-    private long _parsingBytes;
+    private long _heldBytes;
+    private int _parsingBytes;
 
-    /// <summary>The bytes that the pipe kept when it was last advanced. They count against the shared limit.</summary>
-    private long _keptBytes;
+    /// <summary>The held bytes as last reported to the limit that all connections share.</summary>
+    private long _countedBytes;
 
-    /// <summary>A read that began while a send was blocked, and can outlast it.</summary>
-    private Task<PipeRead>? _ahead;
+    /// <summary>Fills the rest of the last chunk. Valid while <see cref="_isReading"/> is set.</summary>
+    private ValueTask<int> _read;
+    private bool _isReading;
     private bool _isCompleted;
-    private bool _isCanceled;
+    private volatile bool _isCanceled;
 
-    internal PipeWriter Output { get; } = PipeWriter.Create(login.Stream, new StreamPipeWriterOptions(leaveOpen: true));
+    /// <summary>The loop's round in which the session last got input.</summary>
+    private long _round = -1;
 
-    /// <summary>Input was discarded at the limit, so the last bytes from <see cref="ReadAsync"/> are invalid.</summary>
+    internal PipeWriter Output { get; } =
+        PipeWriter.Create(login.Stream, new StreamPipeWriterOptions(minimumBufferSize: SendBytes, leaveOpen: true));
+
+    /// <summary>Input was discarded at the limit, so the bytes from <see cref="TryRead"/> are invalid.</summary>
     internal bool IsOverrun { get; private set; }
 
     /// <summary>The client has closed its side, and the session has been given all of its input.</summary>
-    internal bool IsAtEnd => _isCompleted && _held.Length == _parsingBytes;
+    internal bool IsAtEnd => _isCompleted && _heldBytes == _parsingBytes;
 
-    internal bool HasInput => _held.Length > _parsingBytes || _ahead?.IsCompleted == true || socket.Available > 0;
+    internal bool HasInput =>
+        _heldBytes > _parsingBytes || (_isReading && _read.IsCompleted) || socket.Socket.Available > 0;
 
     /// <summary>Any thread: ends the current or next wait for input.</summary>
-    internal void CancelRead() => _input.CancelPendingRead();
-
-    /// <summary>Returns the next bytes, which are valid until the next call.</summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    internal async ValueTask<ReadOnlySequence<byte>> ReadAsync()
+    internal void CancelRead()
     {
-        _held = _held.Slice(_parsingBytes);
-        Advance();
-        if (_held.IsEmpty && !_isCompleted && !_isCanceled)
-        {
-            Take(await permit.WatchAsync(_ahead is null ? _input.ReadAsync() : new(_ahead)));
-        }
-
-        (_parsingBytes, _isCanceled) = (long.Min(_held.Length, ServerLimits.InputBytes), false);
-        return _held.Slice(0, _parsingBytes);
+        _isCanceled = true;
+        wakeup.Set();
     }
 
-    /// <summary>Ends when <see cref="ReadAsync"/> would not wait. Its last bytes become invalid.</summary>
-    internal Task WaitForInputAsync()
+    /// <summary>Returns the next bytes, which are valid until the next call: at most one chunk in a round.</summary>
+    /// <returns>False if the caller must await the wake-up and try again.</returns>
+    internal bool TryRead(out ReadOnlySequence<byte> input)
     {
-        (_held, _parsingBytes) = (_held.Slice(_parsingBytes), 0);
-        Advance();
-        return _held.IsEmpty && !_isCompleted && !_isCanceled
-            ? _ahead ??= _input.ReadAsync().AsTask()
-            : Task.CompletedTask;
+        input = ReadOnlySequence<byte>.Empty;
+        bool isReady = Poll();
+        permit.Watch(isWaiting: !isReady);
+        if (!isReady)
+        {
+            return false;
+        }
+
+        if (_round == socket.Loop.Round)
+        {
+            wakeup.Set();
+            return false;
+        }
+
+        (_round, _isCanceled) = (socket.Loop.Round, false);
+        if (_heldBytes > 0)
+        {
+            _parsingBytes = FirstBytes();
+            input = new(_chunks.Peek(), _start, _parsingBytes);
+        }
+
+        return true;
+    }
+
+    /// <summary>Invalidates the last bytes from <see cref="TryRead"/>, and asks for more.</summary>
+    /// <returns>True if there is input or the wait for it has ended. Otherwise the wake-up is set then.</returns>
+    internal bool Poll()
+    {
+        Consume(_parsingBytes);
+        Receive(mayStart: _heldBytes == 0);
+        return _heldBytes > 0 || _isCompleted || _isCanceled;
     }
 
     internal ValueTask FlushAsync()
     {
-        ValueTask<FlushResult> flush = permit.WatchAsync(Output.FlushAsync());
+        ValueTask<FlushResult> flush = Output.FlushAsync();
         if (!flush.IsCompleted)
         {
             return new(ReadAheadAsync(flush.AsTask()));
@@ -90,28 +126,41 @@ internal sealed class ClientPipe(Socket socket, ClientLogin login, TransferPermi
     internal async Task CloseAsync()
     {
         await login.CloseTlsAsync();
-        socket.Shutdown(SocketShutdown.Send);
-        using var total = new CancellationTokenSource(LingerTotalMs);
-        using var pause = CancellationTokenSource.CreateLinkedTokenSource(total.Token);
-        CancellationTokenRegistration registration = pause.Token.Register(CancelRead);
-        while (!_isCompleted && (!pause.IsCancellationRequested || _ahead is not null))
+        socket.Socket.Shutdown(SocketShutdown.Send);
+        using var timer = new Timer(_ => wakeup.Set(), null, LingerPauseMs, LingerPauseMs / 2);
+        long startMs = Environment.TickCount64;
+        long inputMs = startMs;
+        while (true)
         {
-            pause.CancelAfter(LingerPauseMs);
+            Receive(mayStart: true);
+            long nowMs = Environment.TickCount64;
+            inputMs = _heldBytes > 0 ? nowMs : inputMs;
+            if (_isCompleted || nowMs - inputMs >= LingerPauseMs || nowMs - startMs >= LingerTotalMs)
+            {
+                break;
+            }
+
             Discard();
-            Take(await (_ahead is null ? _input.ReadAsync() : new(_ahead)));
+            await NextRead();
         }
 
-        await registration.DisposeAsync();
-        await _input.CompleteAsync();
         await Output.CompleteAsync();
     }
 
-    /// <summary>Returns this connection's share of the limit.</summary>
-    internal void Release() => memory.HoldInput(0, ref _keptBytes);
-
-    private async Task ReadAheadAsync(Task flush)
+    /// <summary>Returns this connection's buffers, and its share of the limit.</summary>
+    internal void Release()
     {
-        await flush.WaitAsync(ReadAheadDelay).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Discard();
+        if (!_isReading && _chunks.TryDequeue(out byte[]? chunk))
+        {
+            ArrayPool<byte>.Shared.Return(chunk);
+        }
+    }
+
+    private async Task ReadAheadAsync(Task<FlushResult> flush)
+    {
+        permit.Watch(isWaiting: true);
+        await WaitAsync(flush, ReadAheadDelay);
         while (!flush.IsCompleted && !_isCompleted && login.Access != Access.None)
         {
             // A client that is blocked in sending can read the error only after it has sent everything.
@@ -120,43 +169,87 @@ internal sealed class ClientPipe(Socket socket, ClientLogin login, TransferPermi
                 Discard();
             }
 
-            Advance();
-            if (_ahead is null && !IsOverrun && memory.IsInputFull)
+            memory.HoldInput(_heldBytes, ref _countedBytes);
+            if (!_isReading && !IsOverrun && memory.IsInputFull)
             {
-                await flush.WaitAsync(ServerLimits.StallTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                IsOverrun = !flush.IsCompleted && memory.IsInputFull && socket.Available > 0;
+                await WaitAsync(flush, ServerLimits.StallTimeout);
+                IsOverrun = !flush.IsCompleted && memory.IsInputFull && socket.Socket.Available > 0;
             }
-            else if (await Task.WhenAny(flush, _ahead ??= _input.ReadAsync().AsTask()) == _ahead)
+            else if (!_flushWatch.HasEnded(new ValueTask<FlushResult>(flush)))
             {
-                Take(await _ahead);
+                Receive(mayStart: true);
+                await NextRead();
             }
         }
 
         await flush;
+        permit.Watch(isWaiting: false);
     }
 
-    private void Discard()
-    {
-        (_held, _parsingBytes) = (_held.Slice(_held.End), 0);
-        Advance();
-    }
+    private static async Task WaitAsync(Task flush, TimeSpan timeout) =>
+        await flush.WaitAsync(timeout).ConfigureAwait(IgnoreTimeout);
 
-    /// <summary>Frees the consumed input, unless a read is in flight.</summary>
-    private void Advance()
+    /// <summary>Waits for the read in flight or another wake-up. Without a read, it waits for the next round.</summary>
+    private Wakeup NextRead()
     {
-        if (_ahead is null)
+        if (!_isReading)
         {
-            memory.HoldInput(_held.Length, ref _keptBytes);
-            _input.AdvanceTo(_held.Start, _held.End);
-            _held = _keptBytes == 0 ? default : _held;
+            wakeup.Set();
+        }
+
+        return wakeup;
+    }
+
+    /// <summary>Takes the result of the read in flight, if it has one.</summary>
+    /// <param name="mayStart">Starts a read first if none is in flight.</param>
+    [SuppressMessage("Reliability", "CA2012", Justification = "It is kept until its result is read once.")]
+    private void Receive(bool mayStart)
+    {
+        if (mayStart && !_isReading && !_isCompleted)
+        {
+            if (_chunks.Count == 0 || _end == _last.Length)
+            {
+                (_last, _end) = (ArrayPool<byte>.Shared.Rent(ServerLimits.InputBytes), 0);
+                _chunks.Enqueue(_last);
+            }
+
+            _read = login.Stream.ReadAsync(_last.AsMemory(_end));
+            _isReading = true;
+        }
+
+        if (_isReading && _readWatch.HasEnded(_read))
+        {
+            _isReading = false;
+            int length = _read.Result;
+            (_end, _heldBytes, _isCompleted) = (_end + length, _heldBytes + length, length == 0);
         }
     }
 
-    private void Take(in PipeRead read)
+    private int FirstBytes() => (int)long.Min(_heldBytes, _chunks.Peek().Length - _start);
+
+    private void Discard()
     {
-        // The result repeats what was consumed while the read was in flight.
-        _held = read.Buffer.Slice(_keptBytes - _held.Length);
-        (_ahead, _isCompleted) = (null, read.IsCompleted);
-        _isCanceled |= read.IsCanceled;
+        do
+        {
+            Consume(_heldBytes > 0 ? FirstBytes() : 0);
+        }
+        while (_heldBytes > 0);
+    }
+
+    /// <summary>Frees bytes of the first chunk.</summary>
+    private void Consume(int length)
+    {
+        (_start, _heldBytes, _parsingBytes) = (_start + length, _heldBytes - length, 0);
+        if (_heldBytes == 0 && !_isReading && _chunks.Count == 1)
+        {
+            (_start, _end) = (0, 0);
+        }
+        else if (length > 0 && _start == _chunks.Peek().Length)
+        {
+            ArrayPool<byte>.Shared.Return(_chunks.Dequeue());
+            _start = 0;
+        }
+
+        memory.HoldInput(_heldBytes, ref _countedBytes);
     }
 }

@@ -5,6 +5,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Text;
 using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Cli.Config;
 using CoreEngine.IO.Transport.Tls;
 
@@ -24,7 +25,7 @@ internal sealed class ClientSecurity
     private readonly ReplicaConfig _config;
     private readonly Action<string> _log;
     private readonly Lock _lock = new();
-    private Loaded _loaded;
+    private volatile Loaded _loaded;
     private long _loadedAtMs = Environment.TickCount64;
 
     /// <exception cref="BadInputException">A file is unusable.</exception>
@@ -54,7 +55,10 @@ internal sealed class ClientSecurity
     /// <summary>How long a connection may take for its TLS handshake and AUTH.</summary>
     internal TimeSpan LoginTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    internal SslStreamCertificateContext? Certificate => Current().Certificate;
+    internal SslStreamCertificateContext? Certificate => _loaded.Certificate;
+
+    private bool IsReloadDue =>
+        Environment.TickCount64 - Volatile.Read(ref _loadedAtMs) >= _config.TlsReloadSeconds * 1000L;
 
     /// <summary>Reads one password from each line that is not blank.</summary>
     /// <exception cref="BadInputException">The file is unreadable or has none.</exception>
@@ -71,10 +75,13 @@ internal sealed class ClientSecurity
         }
     }
 
+    /// <summary>Reads the files again if that is due, on the thread pool. Call it before a login.</summary>
+    internal Task RefreshAsync() => IsReloadDue ? Task.Run(Reload) : Task.CompletedTask;
+
     /// <summary>Compares hashes in constant time, which reveals neither the content nor the length.</summary>
     internal Access AccessOf(ReadOnlySpan<byte> password)
     {
-        Loaded loaded = Current();
+        Loaded loaded = _loaded;
         byte[] hash = SHA256.HashData(password);
         return Contains(loaded.Admin, hash) ? Access.Admin : Contains(loaded.Client, hash) ? Access.Data : Access.None;
     }
@@ -86,13 +93,12 @@ internal sealed class ClientSecurity
         ? []
         : [.. ReadPasswords(setting, path).Select(static line => SHA256.HashData(Encoding.UTF8.GetBytes(line)))];
 
-    private Loaded Current()
+    private void Reload()
     {
         lock (_lock)
         {
-            if (Environment.TickCount64 - _loadedAtMs >= _config.TlsReloadSeconds * 1000L)
+            if (IsReloadDue)
             {
-                _loadedAtMs = Environment.TickCount64;
                 try
                 {
                     _loaded = Load();
@@ -101,9 +107,11 @@ internal sealed class ClientSecurity
                 {
                     _log($"the client port keeps its current certificate and passwords: {error.Message}");
                 }
+                finally
+                {
+                    Volatile.Write(ref _loadedAtMs, Environment.TickCount64);
+                }
             }
-
-            return _loaded;
         }
     }
 

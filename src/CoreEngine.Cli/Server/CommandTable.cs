@@ -26,6 +26,11 @@ internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string N
     internal bool UsesDocument =>
         Kind is CommandKind.DocumentWrite or CommandKind.DocumentEdit or CommandKind.DocumentRead;
 
+    /// <summary>Whether the command may read files or handle a whole object, which would delay other clients.</summary>
+    internal bool IsHeavy => Code is CommandCode.Admin or CommandCode.Info or CommandCode.DocumentMembers
+        or CommandCode.DocumentFields or CommandCode.DocumentKeys or CommandCode.DocumentText
+        or CommandCode.DocumentSplice;
+
     /// <summary>Whether keys continue to the last argument.</summary>
     internal bool HasManyKeys => HasPairs || Code is CommandCode.Del or CommandCode.Exists or CommandCode.MGet;
 

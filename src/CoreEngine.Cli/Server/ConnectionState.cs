@@ -1,6 +1,7 @@
 using System;
 using System.Text;
 using System.Threading.Tasks;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
@@ -76,11 +77,11 @@ internal sealed class ConnectionState : IDisposable
     }
 
     /// <summary>Proposes a write: in the session, when there is one.</summary>
-    internal ValueTask<Receipt> Propose(Group group, ReadOnlySpan<byte> command, Memory<byte> reply)
+    internal ValueTask<Receipt> Propose(CallBatch calls, ReadOnlySpan<byte> command, Memory<byte> reply)
     {
         ulong sequence = _repeated;
         _repeated = 0;
-        return Session is null ? group.ProposeAsync(command, reply)
+        return Session is null ? calls.ProposeAsync(command, reply)
             : sequence == 0 ? Session.ProposeAsync(command, reply)
             : Session.RepeatAsync(sequence, command.ToArray(), reply);
     }

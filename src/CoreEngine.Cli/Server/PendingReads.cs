@@ -1,18 +1,22 @@
 using System;
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
+using CoreEngine.Cli.Sockets;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>The reads of one connection that share a read index and are answered in order.</summary>
-/// <remarks>Keys are copied, because the reader reuses its buffer. Buffers are reused. For one task at a
-/// time.</remarks>
-internal sealed class PendingReads(Group group, ServerCounters counters, ConnectionState connection)
+/// <remarks>Keys are copied, because the reader reuses its buffer. Buffers are reused. Loop's thread only.
+/// </remarks>
+internal sealed class PendingReads(ServerState server, CallBatch calls, ConnectionState connection, Wakeup wakeup)
 {
+    private readonly TaskWatch _watch = new(wakeup);
     private readonly ArrayBufferWriter<byte> _keys = new(1024);
     private ArrayBufferWriter<byte> _replies = new(4096);
     private Entry[] _entries = new Entry[16];
@@ -21,8 +25,15 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     private int[] _ends = new int[16];
     private int _keyCount;
 
-    /// <summary>Reads answered so far.</summary>
+    /// <summary>Reads whose replies are in the connection's output.</summary>
+    private int _answered;
+
+    /// <summary>Reads that have run. The query advances it.</summary>
     private int _done;
+
+    /// <summary>Valid while <see cref="_isQuerying"/> is set.</summary>
+    private ValueTask<QueryResult<bool>> _query;
+    private bool _isQuerying;
 
     /// <summary>Whether this batch may still advance log time before it is answered.</summary>
     private bool _mayTick;
@@ -41,6 +52,10 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     internal void Add(CommandCode code)
     {
         Invariant.Holds(!IsFull);
+        Invariant.Holds(!_isQuerying);
+
+        // A tick is a write, which would outlast a deadline or a fallback in a partition.
+        _mayTick = connection.Level == Read.Linearizable;
         if (Count == _entries.Length)
         {
             Array.Resize(ref _entries, Count * 2);
@@ -63,29 +78,42 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
         entry = entry with { KeyCount = entry.KeyCount + 1 };
     }
 
+    /// <summary>Starts the query for the unanswered reads, unless it runs already.</summary>
+    /// <returns>True once it has ended. Otherwise the wake-up is set then.</returns>
+    [SuppressMessage("Reliability", "CA2012", Justification = "It is kept until its result is read, in SettleAsync.")]
+    internal bool TryQuery(RespWriter output, TransferPermit permit)
+    {
+        Invariant.Holds(_answered < Count);
+        if (!_isQuerying)
+        {
+            (_permit, _isResp3, _isQuerying) = (permit, output.IsResp3, true);
+            _query = calls.QueryAsync(
+                static (KeyValueMachine machine, PendingReads reads) => reads.Run(machine.Store), this,
+                connection.Level);
+        }
+
+        return _watch.HasEnded(_query);
+    }
+
     /// <summary>
-    /// Waits for a read index, reads, and writes the replies in order. Large replies take several rounds.
+    /// Waits for a read index, reads, and writes the replies in order. Large replies take several queries.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     internal async ValueTask SettleAsync(ClientPipe pipe, RespWriter output, TransferPermit permit)
     {
-        Invariant.Holds(Count > 0);
-        (_permit, _isResp3) = (permit, output.IsResp3);
-        _done = 0;
-
-        // A tick is a write, which would outlast a deadline or a fallback in a partition.
-        _mayTick = connection.Level == Read.Linearizable;
-        while (_done < Count)
+        while (_answered < Count)
         {
-            int answered = _done;
-            QueryResult<bool> result = await group.QueryAsync(
-                static (KeyValueMachine machine, PendingReads reads) => reads.Run(machine.Store), this,
-                connection.Level);
+            while (!TryQuery(output, permit))
+            {
+                await wakeup;
+            }
+
+            _isQuerying = false;
+            QueryResult<bool> result = await _query;
             connection.Seen(result.Point);
             if (!result.Point.IsGranted)
             {
                 // A stale read is checked again after it has run, so there may be replies to discard.
-                _done = answered;
                 _replies.ResetWrittenCount();
                 Refuse(output, result.Point.Refusal);
                 break;
@@ -94,13 +122,14 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
             _mayTick = false;
             if (!result.Value)
             {
-                await ExpiryTicker.TickAsync(group);
+                await ExpiryTicker.TickAsync(server.Group);
                 continue;
             }
 
             output.Encoded(_replies.WrittenSpan);
             _replies.ResetWrittenCount();
-            if (_done < Count)
+            _answered = _done;
+            if (_answered < Count)
             {
                 await pipe.FlushAsync();
                 await permit.AcquireAsync();
@@ -112,7 +141,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
 
     private void Refuse(RespWriter output, Refusal refusal)
     {
-        for (; _done < Count; _done++)
+        for (; _answered < Count; _answered++)
         {
             RefusalReply.Write(output, refusal);
         }
@@ -120,8 +149,8 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
 
     private void Reset()
     {
-        counters.AddReads(Count);
-        Count = 0;
+        server.Counters.AddReads(Count);
+        (Count, _answered, _done) = (0, 0, 0);
         _permit = null;
         _keyCount = 0;
         _keys.ResetWrittenCount();

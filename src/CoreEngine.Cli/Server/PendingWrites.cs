@@ -6,6 +6,8 @@ using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
+using CoreEngine.Cli.Sockets;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
@@ -14,12 +16,13 @@ namespace CoreEngine.Cli.Server;
 /// <remarks>
 /// Arrays grow between batches up to <see cref="ServerLimits.PendingMax"/> and are then used again: a write allocates
 /// nothing.
-/// For one task at a time.
+/// Loop's thread only.
 /// </remarks>
-internal sealed class PendingWrites(Group group, ServerCounters counters, ConnectionState connection)
+internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, ConnectionState connection, Wakeup wakeup)
 {
     private const int FirstCapacity = 16;
 
+    private readonly TaskWatch _watch = new(wakeup);
     private ValueTask<Receipt>[] _receipts = new ValueTask<Receipt>[FirstCapacity];
 
     /// <summary>Space for every write's reply. Replaced only while no write is pending.</summary>
@@ -43,7 +46,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
 
     /// <summary>Proposes a validated write.</summary>
     [SuppressMessage(
-        "Reliability", "CA2012", Justification = "Each one is kept until it is awaited once, in SettleAsync.")]
+        "Reliability", "CA2012", Justification = "Each one is kept until its result is read once, in TryAnswer.")]
     internal void Propose(CommandCode code, in ParsedWrite write, RespReader reader)
     {
         Invariant.Holds(!IsFull);
@@ -58,44 +61,31 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         _codes[Count] = code;
         Memory<byte> reply =
             _replies.AsMemory(Count * KeyValueReply.CommandReplyBytesMax, KeyValueReply.CommandReplyBytesMax);
-        _receipts[Count++] = connection.Propose(group, _command.AsSpan(0, length), reply);
+        _receipts[Count++] = connection.Propose(calls, _command.AsSpan(0, length), reply);
         _bytes += length;
     }
 
-    /// <summary>Waits until all are decided and writes their replies in order.</summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    internal async ValueTask SettleAsync(RespWriter output)
-    {
-        Invariant.Holds(Count > 0);
+    /// <summary>Like <see cref="TryAnswer"/>, but answers nothing before the last write is decided. Writes are decided
+    /// in their order, so this takes one wake-up instead of many.</summary>
+    internal bool TryAnswerAll(RespWriter output) => _watch.HasEnded(_receipts[Count - 1]) && TryAnswer(output);
 
-        // Writes are decided in their order, so the last one's wake-up finds the others done: one wake-up instead of
-        // many.
-        int last = Count - 1;
-        Receipt latest = await _receipts[last];
-        for (int i = _answered; i < last; i++)
+    /// <summary>Writes the replies of the leading writes that are decided.</summary>
+    /// <returns>True if no write is left. Otherwise the wake-up is set at the next decision.</returns>
+    internal bool TryAnswer(RespWriter output)
+    {
+        Invariant.Holds(_answered < Count);
+        for (; _answered < Count; _answered++)
         {
-            Answer(output, await _receipts[i], i);
+            if (!_watch.HasEnded(_receipts[_answered]))
+            {
+                return false;
+            }
+
+            Answer(output, _receipts[_answered].Result, _answered);
         }
 
-        Answer(output, latest, last);
         Reset();
-    }
-
-    /// <summary>Answers the writes that are decided, once there is one or another task has ended. Allocates.</summary>
-    internal async Task AnswerDecidedAsync(RespWriter output, Task other)
-    {
-        Task<Receipt> oldest = _receipts[_answered].AsTask();
-        _receipts[_answered] = new(oldest);
-        await Task.WhenAny(oldest, other);
-        for (; _answered < Count && _receipts[_answered].IsCompleted; _answered++)
-        {
-            Answer(output, await _receipts[_answered], _answered);
-        }
-
-        if (_answered == Count)
-        {
-            Reset();
-        }
+        return true;
     }
 
     /// <summary>Proposes an entry while no write is pending, and waits for it.</summary>
@@ -104,7 +94,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
     internal async ValueTask<int> RunAloneAsync(ReadOnlyMemory<byte> entry, Memory<byte> reply, RespWriter output)
     {
         Invariant.Holds(Count == 0);
-        Receipt receipt = await connection.Propose(group, entry.Span, reply);
+        Receipt receipt = await connection.Propose(calls, entry.Span, reply);
         bool hasReply = Record(output, receipt);
         Reset();
         return hasReply ? receipt.ReplyLength : 0;

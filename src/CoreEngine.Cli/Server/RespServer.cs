@@ -5,11 +5,15 @@ using System.Net;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
+using CoreEngine.Loop;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>Serves a group over RESP: accepts connections up to a bound and runs a session for each.</summary>
+/// <remarks>All sessions run on one <see cref="SocketLoop"/>. The calls of each round reach the shard together.
+/// </remarks>
 internal sealed class RespServer : IAsyncDisposable
 {
     /// <summary>At shutdown, how long commands that have arrived are still started.</summary>
@@ -35,6 +39,7 @@ internal sealed class RespServer : IAsyncDisposable
 
     private readonly ServerState _state;
     private readonly Socket _listener;
+    private readonly SocketLoop _loop;
     private readonly ColdPool<SessionParts> _parts;
     private readonly Lock _lock = new();
     private readonly Dictionary<RespSession, Task> _sessions = [];
@@ -43,12 +48,14 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly Task _ticking;
     private bool _isStopping;
 
-    private RespServer(ServerState state, Socket listener)
+    private RespServer(ServerState state, Socket listener, IPoller poller)
     {
         _state = state;
         _listener = listener;
+        CallBatch calls = state.Group.Runtime.Inbox.CreateBatch();
+        _loop = new SocketLoop(poller, calls.Submit, error => state.LogFailure("serving clients", error));
         _parts = new ColdPool<SessionParts>(
-            () => new SessionParts(state.Group, state.Counters), static parts => parts.TryReset(), PartsKeptMax);
+            () => new SessionParts(state, _loop, calls), static parts => parts.TryReset(), PartsKeptMax);
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
             ExpiryTicker.RunAsync(state, _stopTicking.Token),
@@ -61,11 +68,15 @@ internal sealed class RespServer : IAsyncDisposable
     /// <summary>The pool of session buffers. All have been returned once the server has stopped.</summary>
     internal ColdPool<SessionParts> Parts => _parts;
 
+    /// <summary>The thread that serves all clients.</summary>
+    internal SocketLoop Loop => _loop;
+
     /// <summary>Begins to listen.</summary>
     /// <param name="endpoint">Port 0 takes a free one.</param>
     /// <param name="state">The state shared by all sessions.</param>
+    /// <param name="isPortable">Polls as on Windows and macOS, also on Linux.</param>
     /// <exception cref="BadInputException">The address cannot be listened on.</exception>
-    internal static RespServer Start(IPEndPoint endpoint, ServerState state)
+    internal static RespServer Start(IPEndPoint endpoint, ServerState state, bool isPortable = false)
     {
         state.DeclareHistories();
         Socket listener = IO.Transport.PeerAddress.CreateSocket(endpoint);
@@ -74,7 +85,8 @@ internal sealed class RespServer : IAsyncDisposable
             listener.Bind(endpoint);
             listener.Listen(512);
             state.Endpoint = (IPEndPoint)listener.LocalEndPoint!;
-            return new RespServer(state, listener);
+            return new RespServer(
+                state, listener, OperatingSystem.IsLinux() && !isPortable ? new EpollPoller() : new SelectPoller());
         }
         catch (SocketException error)
         {
@@ -122,6 +134,7 @@ internal sealed class RespServer : IAsyncDisposable
         }
 
         await all;
+        await _loop.DisposeAsync();
         _parts.Dispose();
     }
 
@@ -196,7 +209,7 @@ internal sealed class RespServer : IAsyncDisposable
         RespSession session;
         try
         {
-            session = new RespSession(socket, _state, _parts);
+            session = new RespSession(new LoopSocket(socket, _loop), _state, _parts);
         }
         catch
         {
@@ -206,12 +219,13 @@ internal sealed class RespServer : IAsyncDisposable
 
         lock (_lock)
         {
-            _sessions.Add(session, Task.Run(() => ServeAsync(session)));
+            _sessions.Add(session, ServeAsync(session));
         }
     }
 
     private async Task ServeAsync(RespSession session)
     {
+        await _loop.NextRound();
         try
         {
             using (session)

@@ -9,30 +9,29 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
+using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>One connection: commands come in, replies leave in the same order.</summary>
 /// <remarks>
-/// One async loop. Consecutive writes are proposed together, consecutive reads share one read index; a read waits until
-/// the writes before it are decided, and a write until the reads before it are answered: a connection sees its own
-/// commands in their order. When the input is used up, pending commands are completed and the replies leave in one
-/// send. Only slow writes overlap with further input.
+/// Runs on the <see cref="SocketLoop"/>, and never blocks it. Consecutive writes are proposed together, and consecutive
+/// reads share one read index. A read waits until the writes before it are decided, and a write until the reads before
+/// it are answered. So a connection sees its own commands in their order. When the input is used up, pending commands
+/// are completed and the replies leave in one send. Only slow writes overlap with further input.
 /// </remarks>
 [SuppressMessage("Usage", "CA2213", Justification = "the parts go back to the pool")]
 internal sealed class RespSession : IDisposable
 {
-    private const int ShownBytesMax = 64;
-    private const int AdminWordBytesMax = 256;
-    private const int ShownArgumentsMax = 8;
     private const string ShuttingDown =
         "ERR refused Closing: the server is shutting down and did not run this command; retry on another replica";
 
     private readonly ServerState _server;
-    private readonly Socket _socket;
+    private readonly LoopSocket _socket;
     private readonly ColdPool<SessionParts> _pool;
     private readonly SessionParts _parts;
+    private readonly Wakeup _wakeup;
     private readonly RespReader _reader;
     private readonly ClientPipe _pipe;
     private readonly ClientTransaction _transaction;
@@ -42,8 +41,7 @@ internal sealed class RespSession : IDisposable
     private readonly ConnectionState _connection;
     private readonly TransferPermit _permit;
     private readonly ClientLogin _login;
-    private readonly BackupDownload _backup;
-    private readonly FeedDownload _feed;
+    private readonly Inquiries _inquiries;
     private RespWriter _replies;
     private long _commands;
 
@@ -68,18 +66,18 @@ internal sealed class RespSession : IDisposable
     /// <param name="socket">The socket, which the session now owns.</param>
     /// <param name="server">The state shared by all sessions.</param>
     /// <param name="pool">The pool of session buffers.</param>
-    internal RespSession(Socket socket, ServerState server, ColdPool<SessionParts> pool)
+    internal RespSession(LoopSocket socket, ServerState server, ColdPool<SessionParts> pool)
     {
         _socket = socket;
         _server = server;
         _login = new ClientLogin(socket, server);
-        _backup = new BackupDownload(server);
-        _feed = new FeedDownload(server);
+        _inquiries = new Inquiries(server);
         _permit = new TransferPermit(server.Memory.LargeTransfers, Abort);
-        _pipe = new ClientPipe(socket, _login, _permit, server.Memory);
-        _replies = new RespWriter(_pipe.Output);
         _pool = pool;
         _parts = pool.Rent();
+        _wakeup = _parts.Wakeup;
+        _pipe = new ClientPipe(socket, _login, _permit, server.Memory, _wakeup);
+        _replies = new RespWriter(_pipe.Output);
         _reader = _parts.Reader;
         _connection = _parts.Connection;
         _writes = _parts.Writes;
@@ -104,7 +102,7 @@ internal sealed class RespSession : IDisposable
         {
             await ServeAsync();
         }
-        catch (Exception error) when (error is not (IOException or SocketException) && _socket.Connected)
+        catch (Exception error) when (error is not (IOException or SocketException) && _socket.Socket.Connected)
         {
             // The client gets an error reply, and the error is logged.
             Fail(error);
@@ -130,94 +128,129 @@ internal sealed class RespSession : IDisposable
     internal void RefuseRest() => _refusal = ShuttingDown;
 
     /// <summary>Any thread: ends the session at once.</summary>
-    internal void Abort() => _socket.Dispose();
+    internal void Abort() => _socket.Abort();
 
     public void Dispose()
     {
         _socket.Dispose();
         _login.Dispose();
-        _backup.Dispose();
-        _feed.Dispose();
+        _inquiries.Dispose();
         _permit.Dispose();
         _pipe.Release();
         _server.Memory.Release(ref _reservedBytes);
         _pool.Return(_parts);
     }
 
+    /// <remarks>The usual waits are in this method, because one in a method that it calls would allocate.</remarks>
     private async Task ServeAsync()
     {
         while (!_isEnding)
         {
-            ReadOnlySequence<byte> rest = await _pipe.ReadAsync();
-            while (!_isEnding && !_pipe.IsOverrun)
+            ReadOnlySequence<byte> input;
+            while (!_pipe.TryRead(out input))
             {
-                RespReadStatus status = _reader.Read(ref rest);
-                if (status == RespReadStatus.NeedMore)
-                {
-                    break;
-                }
-
-                await TakeAsync(status);
+                await _wakeup;
             }
 
-            _reader.Trim();
-            if (!await TrySettleAsync())
+            await TakeAllAsync(input);
+            long start = Environment.TickCount64;
+            if (MayOverlap && await OverlapAsync())
             {
                 continue;
             }
 
-            // Decided before the replies leave, or a client that reacts to each would keep the session alive.
-            _isEnding |= _pipe.IsAtEnd || (_isStopping && !_pipe.HasInput);
-            if (_login.Access == Access.None && _reader.ArgumentBytes > ServerLimits.LargeCommandBytes)
+            while (IsWaitingForShard())
             {
-                // Permits are scarce, so only authenticated clients get them.
-                _replies.Error(Encoding.UTF8.GetBytes(ClientLogin.Required));
-                _isEnding = true;
+                await _wakeup;
             }
 
-            await SendAsync();
-            _isEnding |= _pipe.IsOverrun;
-            if (HasLargeCommand && !_isEnding)
-            {
-                await _permit.AcquireAsync();
-            }
-            else
-            {
-                _permit.Release();
-            }
+            await SettleAsync();
+            _server.Memory.Release(ref _reservedBytes);
+            _isStreaming = Environment.TickCount64 - start >= ServerLimits.SlowBatchMs && _pipe.HasInput;
+            await EndBatchAsync();
         }
 
         if (_pipe.IsOverrun)
         {
             string problem = $"pipelines whose replies are not read exceed {_server.Memory.InputBytesMax >> 20} MiB";
-            _server.Log("pipeline", $"closing client {_socket.RemoteEndPoint}: {problem}");
+            _server.Log("pipeline", $"closing client {_socket.Socket.RemoteEndPoint}: {problem}");
             _replies.Error(Encoding.UTF8.GetBytes(
                 $"ERR {problem}; this command and the later ones were not run: send fewer before you read"));
             await SendAsync();
         }
     }
 
-    /// <summary>Completes pending commands, unless further input should join the writes first. Between regions it would
-    /// otherwise wait for up to one more round trip.</summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<bool> TrySettleAsync()
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask TakeAllAsync(ReadOnlySequence<byte> input)
     {
-        long start = Environment.TickCount64;
-        while (MayOverlap)
+        for (int taken = 1; !_isEnding && !_pipe.IsOverrun; taken++)
         {
-            await SendAsync();
-            Task input = _pipe.WaitForInputAsync();
-            await _writes.AnswerDecidedAsync(_replies, input);
-            if (input.IsCompleted && MayOverlap)
+            RespReadStatus status = _reader.Read(ref input);
+            if (status == RespReadStatus.NeedMore)
             {
-                return false;
+                break;
+            }
+
+            await TakeAsync(status);
+            if (taken % ServerLimits.RoundCommandsMax == 0)
+            {
+                await _socket.Loop.NextRound();
             }
         }
 
-        await SettleAsync();
-        _server.Memory.Release(ref _reservedBytes);
-        _isStreaming = Environment.TickCount64 - start >= ServerLimits.SlowBatchMs && _pipe.HasInput;
-        return true;
+        _reader.Trim();
+    }
+
+    /// <summary>Answers writes as they are decided, until further input can join them. Between regions it would
+    /// otherwise wait for up to one more round trip.</summary>
+    /// <returns>False if the pending commands must be completed first.</returns>
+    private async ValueTask<bool> OverlapAsync()
+    {
+        while (MayOverlap && !_writes.TryAnswer(_replies))
+        {
+            if (_pipe.Output.UnflushedBytes > 0)
+            {
+                await SendAsync();
+            }
+            else if (_pipe.Poll())
+            {
+                return MayOverlap;
+            }
+            else
+            {
+                await _wakeup;
+            }
+        }
+
+        return false;
+    }
+
+    private bool IsWaitingForShard() =>
+        _writes.Count > 0 ? !_writes.TryAnswerAll(_replies) : _reads.Count > 0 && !_reads.TryQuery(_replies, _permit);
+
+    /// <summary>Sends the replies, and decides whether the connection continues.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask EndBatchAsync()
+    {
+        // Decided before the replies leave, or a client that reacts to each would keep the session alive.
+        _isEnding |= _pipe.IsAtEnd || (_isStopping && !_pipe.HasInput);
+        if (_login.Access == Access.None && _reader.ArgumentBytes > ServerLimits.LargeCommandBytes)
+        {
+            // Permits are scarce, so only authenticated clients get them.
+            _replies.Error(Encoding.UTF8.GetBytes(ClientLogin.Required));
+            _isEnding = true;
+        }
+
+        await SendAsync();
+        _isEnding |= _pipe.IsOverrun;
+        if (HasLargeCommand && !_isEnding)
+        {
+            await _permit.AcquireAsync();
+        }
+        else
+        {
+            _permit.Release();
+        }
     }
 
     /// <summary>Answers the command that threw, and ends this connection after refusing the ones after it.</summary>
@@ -269,7 +302,8 @@ internal sealed class RespSession : IDisposable
     {
         string? problem = _refusal ?? _login.Deny(entry) ?? FindProblem(entry) ?? Admit(entry!);
         return problem is not null ? new(problem)
-            : entry!.Code == CommandCode.Exec && _transaction.IsReady ? _server.Upgrade.EnableTransactionsAsync()
+            : entry!.Code is CommandCode.Auth or CommandCode.Hello ? _login.RefreshAsync()
+            : entry.Code == CommandCode.Exec && _transaction.IsReady ? _server.Upgrade.EnableTransactionsAsync()
             : entry.Kind == CommandKind.Write && _write.Operation >= KeyValueOperation.IncrementBy
                 && !_server.Upgrade.IsOpen && !_transaction.IsOpen ? _server.Upgrade.WaitAsync()
             : default;
@@ -281,17 +315,7 @@ internal sealed class RespSession : IDisposable
     {
         try
         {
-            await (entry.Kind switch
-            {
-                CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies, _permit),
-                CommandKind.Connection =>
-                    ConnectionCommands.AnswerAsync(entry.Code, Words(), _server.Group, _connection, _replies),
-                CommandKind.DocumentRead =>
-                    _documents.ReadAsync(entry.Code, _reader, _server.Documents!.Document!, _replies),
-                CommandKind.DocumentEdit => _documents.SpliceAsync(_reader, _server.Documents!.Document!, _replies),
-                _ when entry.Code == CommandCode.Lock => LockCommands.AnswerAsync(_reader, _server, _replies),
-                _ => InquireAsync(entry.Code),
-            });
+            await (entry.IsHeavy ? AnswerOnPool(entry) : AnswerAsync(entry));
         }
         catch (ArgumentException error)
         {
@@ -303,6 +327,19 @@ internal sealed class RespSession : IDisposable
             Fail(error);
         }
     }
+
+    private ValueTask AnswerOnPool(CommandEntry entry) => new(Task.Run(() => AnswerAsync(entry).AsTask()));
+
+    private ValueTask AnswerAsync(CommandEntry entry) => entry.Kind switch
+    {
+        CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies, _permit),
+        CommandKind.Connection => ConnectionCommands.AnswerAsync(
+            entry.Code, CommandText.Words(_reader), _server.Group, _connection, _replies),
+        CommandKind.DocumentRead => _documents.ReadAsync(entry.Code, _reader, _server.Documents!.Document!, _replies),
+        CommandKind.DocumentEdit => _documents.SpliceAsync(_reader, _server.Documents!.Document!, _replies),
+        _ when entry.Code == CommandCode.Lock => LockCommands.AnswerAsync(_reader, _server, _replies),
+        _ => _inquiries.AnswerAsync(entry.Code, _reader, _connection.LastWrite, _replies),
+    };
 
     /// <summary>Returns an error if the command needs memory that is not available, or else null.</summary>
     /// <remarks>Deletions free memory, and a repeated write may have been applied already: both always pass.</remarks>
@@ -362,8 +399,7 @@ internal sealed class RespSession : IDisposable
                 _transaction.Reset();
                 _connection.Reset();
                 _login.Reset();
-                _feed.Dispose();
-                _backup.Dispose();
+                _inquiries.Dispose();
                 _replies = _replies with { IsResp3 = false };
                 _replies.SimpleString("RESET"u8);
                 return true;
@@ -376,24 +412,12 @@ internal sealed class RespSession : IDisposable
     }
 
     /// <summary>Why a command cannot run: the text of its error; null when it can.</summary>
-    private string? FindProblem(CommandEntry? entry)
-    {
-        if (entry is not null)
-        {
-            return !entry.Takes(_reader.Count) ? $"ERR wrong number of arguments for '{entry.Name}' command"
-                : entry.Kind == CommandKind.Write ? ParseWrite(entry.Code)
-                : entry.UsesDocument ? FindDocumentProblem(entry)
-                : null;
-        }
-
-        var text = new StringBuilder("ERR unknown command '").Append(Shown(0)).Append("', with args beginning with: ");
-        for (int i = 1; i < int.Min(_reader.Count, ShownArgumentsMax); i++)
-        {
-            text.Append('\'').Append(Shown(i)).Append("' ");
-        }
-
-        return text.ToString();
-    }
+    private string? FindProblem(CommandEntry? entry) =>
+        entry is null ? CommandText.Unknown(_reader)
+        : !entry.Takes(_reader.Count) ? $"ERR wrong number of arguments for '{entry.Name}' command"
+        : entry.Kind == CommandKind.Write ? ParseWrite(entry.Code)
+        : entry.UsesDocument ? FindDocumentProblem(entry)
+        : null;
 
     private string? ParseWrite(CommandCode code)
     {
@@ -409,80 +433,26 @@ internal sealed class RespSession : IDisposable
         : entry.Kind == CommandKind.DocumentWrite ? _documents.Prepare(entry.Code, _reader, document)
         : null;
 
-    private string Shown(int argument)
-    {
-        ReadOnlySpan<byte> bytes = _reader.Argument(argument);
-        return Encoding.UTF8.GetString(bytes[..int.Min(bytes.Length, ShownBytesMax)]);
-    }
-
-    private async ValueTask InquireAsync(CommandCode code)
-    {
-        string[] sections = Words(code == CommandCode.Admin ? AdminWordBytesMax : ShownBytesMax);
-        if (code == CommandCode.Admin && sections[0].ToUpperInvariant() is ("BACKUP" or "FEED") and var download)
-        {
-            string? problem = download == "FEED"
-                ? await _feed.AnswerAsync(sections, _replies)
-                : await _backup.AnswerAsync(sections, _replies);
-            if (problem is not null)
-            {
-                Write(AdminReply.Error(problem));
-            }
-
-            return;
-        }
-
-        if (code == CommandCode.Admin)
-        {
-            AdminReply reply = await AdminCommand.AnswerAsync(_server, sections, _connection.LastWrite);
-            Write(reply);
-            return;
-        }
-
-        string text = await ServerReport.RenderAsync(_server, sections);
-        _replies.Bulk(Encoding.UTF8.GetBytes(text));
-    }
-
-    /// <summary>The arguments after the name, as text.</summary>
-    private string[] Words(int bytesMax = ShownBytesMax)
-    {
-        string[] words = new string[_reader.Count - 1];
-        for (int i = 0; i < words.Length; i++)
-        {
-            // The mark keeps the start of an overlong number from being parsed as the whole.
-            ReadOnlySpan<byte> word = _reader.Argument(i + 1);
-            words[i] = word.Length > bytesMax ? Shown(i + 1) + "..." : Encoding.UTF8.GetString(word);
-        }
-
-        return words;
-    }
-
-    private void Write(in AdminReply reply)
-    {
-        if (reply.IsError)
-        {
-            _replies.Error(reply.Text);
-        }
-        else
-        {
-            _replies.Bulk(reply.Text);
-        }
-    }
-
     /// <summary>Waits for pending commands and writes their replies.</summary>
     private ValueTask SettleAsync() =>
-        _writes.Count > 0 ? _writes.SettleAsync(_replies)
+        _writes.Count > 0 ? SettleWritesAsync()
         : _documents.Count > 0 ? _documents.SettleAsync(_replies)
         : _reads.Count > 0 ? _reads.SettleAsync(_pipe, _replies, _permit)
         : default;
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask SendAsync()
+    private async ValueTask SettleWritesAsync()
+    {
+        while (!_writes.TryAnswerAll(_replies))
+        {
+            await _wakeup;
+        }
+    }
+
+    private ValueTask SendAsync()
     {
         _server.Counters.AddCommands(_commands);
         _commands = 0;
-        if (_pipe.Output.UnflushedBytes > 0)
-        {
-            await _pipe.FlushAsync();
-        }
+        return _pipe.Output.UnflushedBytes > 0 ? _pipe.FlushAsync() : default;
     }
 }

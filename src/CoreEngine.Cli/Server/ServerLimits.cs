@@ -24,6 +24,9 @@ internal static class ServerLimits
     /// <summary>Bytes that a connection asks the socket for at a time.</summary>
     internal const int InputBytes = 64 * 1024;
 
+    /// <summary>Commands of one connection that start before the other connections get their turn.</summary>
+    internal const int RoundCommandsMax = 256;
+
     /// <summary>A connection needs a <see cref="TransferPermit"/> to buffer more of one command.</summary>
     internal const int LargeCommandBytes = 32 * 1024;
 

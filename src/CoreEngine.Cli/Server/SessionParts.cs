@@ -1,6 +1,8 @@
 using System;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Resp;
+using CoreEngine.Cli.Sockets;
+using CoreEngine.Loop;
 
 namespace CoreEngine.Cli.Server;
 
@@ -8,12 +10,15 @@ namespace CoreEngine.Cli.Server;
 /// <remarks>Belongs to one session at a time.</remarks>
 internal sealed class SessionParts : IDisposable
 {
-    internal SessionParts(Group group, ServerCounters counters)
+    internal SessionParts(ServerState server, SocketLoop loop, CallBatch calls)
     {
-        Writes = new PendingWrites(group, counters, Connection);
-        Reads = new PendingReads(group, counters, Connection);
-        Transaction = new ClientTransaction(group, Connection, Writes);
+        Wakeup = new Wakeup(loop);
+        Writes = new PendingWrites(calls, server.Counters, Connection, Wakeup);
+        Reads = new PendingReads(server, calls, Connection, Wakeup);
+        Transaction = new ClientTransaction(server.Group, Connection, Writes);
     }
+
+    internal Wakeup Wakeup { get; }
 
     internal RespReader Reader { get; } = new(new RespLimits());
 

@@ -11,6 +11,7 @@ namespace CoreEngine.Cli.Server;
 internal sealed class TransferPermit(SemaphoreSlim permits, Action abort) : IDisposable
 {
     private Timer? _timer;
+    private bool _isWatching;
 
     internal bool IsHeld { get; private set; }
 
@@ -26,9 +27,17 @@ internal sealed class TransferPermit(SemaphoreSlim permits, Action abort) : IDis
         }
     }
 
-    /// <summary>Wraps a socket operation, so that a stalled client cannot keep the permit from others.</summary>
-    internal ValueTask<T> WatchAsync<T>(ValueTask<T> operation) =>
-        IsHeld && !operation.IsCompleted ? WatchPendingAsync(operation) : operation;
+    /// <summary>Marks the start or the end of a wait for the client, so that a stalled one cannot keep the permit from
+    /// others. Repeating a start does not prolong the wait.</summary>
+    internal void Watch(bool isWaiting)
+    {
+        if (_isWatching != (isWaiting && IsHeld))
+        {
+            _isWatching = !_isWatching;
+            TimeSpan period = _isWatching ? ServerLimits.StallTimeout : Timeout.InfiniteTimeSpan;
+            (_timer ??= new Timer(OnStall)).Change(period, period);
+        }
+    }
 
     internal void Release()
     {
@@ -43,15 +52,6 @@ internal sealed class TransferPermit(SemaphoreSlim permits, Action abort) : IDis
     {
         Release();
         _timer?.Dispose();
-    }
-
-    private async ValueTask<T> WatchPendingAsync<T>(ValueTask<T> operation)
-    {
-        _timer ??= new Timer(OnStall);
-        _timer.Change(ServerLimits.StallTimeout, ServerLimits.StallTimeout);
-        T result = await operation;
-        _timer.Change(Timeout.Infinite, Timeout.Infinite);
-        return result;
     }
 
     private void OnStall(object? state)

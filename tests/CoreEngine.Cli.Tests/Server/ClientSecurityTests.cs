@@ -1,8 +1,12 @@
 using System;
 using System.IO;
 using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
@@ -74,6 +78,45 @@ public sealed class ClientSecurityTests : IDisposable
         using RespWire wire = replica.Connect();
         Exception? error = Record.Exception(() => Assert.Equal("closed", wire.Read()));
         Assert.True(error is null or IOException { Message: "the connection failed: ConnectionReset" }, $"{error}");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task OverTls_APipelineSentBeforeAnyRead_Completes_BesideAStalledHandshake(bool isPortable)
+    {
+        const int Count = 150;
+        var security = new ClientSecurity(Load(Tls), static _ => { }) { LoginTimeout = TimeSpan.FromMinutes(2) };
+        await using ServedReplica replica = await ServedReplica.StartAsync(security: security, isPortable: isPortable);
+        using RespWire stalled = replica.Connect();
+        stalled.SendBytes([0x16, 0x03]);
+
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        using var client = new TcpClient(AddressFamily.InterNetwork);
+        await client.ConnectAsync(replica.Endpoint, timeout.Token);
+        using var trusted = X509CertificateLoader.LoadCertificateFromFile(_files.Sub("cert"));
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            CustomTrustStore = { trusted },
+        };
+        await using var tls = new SslStream(client.GetStream());
+        await tls.AuthenticateAsClientAsync(
+            new() { TargetHost = "127.0.0.1", CertificateChainPolicy = policy }, timeout.Token);
+
+        string value = new('v', 100_000);
+        var expected = new StringBuilder();
+        for (int i = 1; i <= Count; i++)
+        {
+            await tls.WriteAsync(RespWire.Encode("INCR", "n"), timeout.Token);
+            await tls.WriteAsync(RespWire.Encode("ECHO", value), timeout.Token);
+            expected.Append(':').Append(i).Append("\r\n$100000\r\n").Append(value).Append("\r\n");
+        }
+
+        await tls.WriteAsync(RespWire.Encode("QUIT"), timeout.Token);
+        using var reader = new StreamReader(tls);
+        Assert.Equal(expected.Append("+OK\r\n").ToString(), await reader.ReadToEndAsync(timeout.Token));
     }
 
     [Fact]

@@ -7,6 +7,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
+using CoreEngine.Cli.Sockets;
 using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Pools;
 using CoreEngine.Model;
@@ -36,10 +37,12 @@ internal sealed class ServedReplica : IAsyncDisposable
     /// <summary>What its sessions hand on to each other.</summary>
     internal ColdPool<SessionParts> Parts => _server.Parts;
 
+    internal SocketLoop Loop => _server.Loop;
+
     internal static async Task<ServedReplica> StartAsync(
         int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null, long heapInUse = 0,
         ClientSecurity? security = null, int? featureLevel = null,
-        IPAddress? listen = null)
+        IPAddress? listen = null, bool isPortable = false)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
         var directory = new ScratchDirectory();
@@ -71,8 +74,8 @@ internal sealed class ServedReplica : IAsyncDisposable
 
         // The second entry raises the feature level.
         await UntilAsync(() => group.Frontiers.Applied >= (featureLevel is null ? 2UL : 1));
-        return new ServedReplica(
-            directory, engine, state, RespServer.Start(new IPEndPoint(listen ?? IPAddress.Loopback, 0), state));
+        var endpoint = new IPEndPoint(listen ?? IPAddress.Loopback, 0);
+        return new ServedReplica(directory, engine, state, RespServer.Start(endpoint, state, isPortable));
     }
 
     internal RespWire Connect() => new(Endpoint);

@@ -16,10 +16,13 @@ using CoreEngine.Load.Resp;
 namespace CoreEngine.Load.Peers;
 
 /// <summary><c>redis</c>: SETs on three servers, against a Redis primary with two replicas.</summary>
-internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers redis, int rounds)
+/// <param name="floor">Null leaves out the comparison with the bare I/O.</param>
+internal sealed class RedisCommand(
+    BenchRun run, RespCluster ours, RedisServers redis, int rounds, FloorServers? floor = null)
 {
     private const string Ours = "CoreEngine";
     private const string Theirs = "Redis";
+    private const string Floor = "floor";
     private const int Keys = 1000;
 
     private static readonly Option<int> Rounds = Options.Of("--repetitions", "interleaved rounds", 5);
@@ -31,7 +34,7 @@ internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers 
     ];
 
     internal static Command Create() => BenchRun.Bind(
-        new Command("redis", "the server against Redis with two replicas and fsync")
+        new Command("redis", "the server against Redis with two replicas and fsync, and against the bare I/O")
         {
             Rounds, Options.Resp, Options.Home, Options.AllowMemory,
         },
@@ -51,11 +54,12 @@ internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers 
             ?? throw new IOException("no command-line tool is built; name it with --resp");
         using var ours = new RespCluster(run.PathOf("resp"), tool, run.Stop);
         using var redis = new RedisServers(run.PathOf("redis"), replicas: 2, run.Stop);
-        await Task.WhenAll(redis.StartAsync(), ours.StartAsync());
+        using var floor = new FloorServers(run.PathOf(Floor), run.Stop);
+        await Task.WhenAll(floor.StartAsync(), redis.StartAsync(), ours.StartAsync());
         string banner = (await ChildProcess.RunAsync(["redis-server", "--version"])).RequireSuccess();
         var version = Version.Parse(banner.Split("v=")[1].Split(' ')[0]);
         run.Print($"peer:    Redis {version}");
-        var command = new RedisCommand(run, ours, redis, int.Clamp(run.Get(Rounds), 1, 100));
+        var command = new RedisCommand(run, ours, redis, int.Clamp(run.Get(Rounds), 1, 100), floor);
         foreach ((string flags, int requests) in Loads)
         {
             await command.CompareAsync(flags, server => BenchmarkAsync(server, flags, requests));
@@ -118,11 +122,21 @@ internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers 
         var runner = new Runner<Throughput>(rounds);
         runner.Add(Ours, () => MeasureAsync(ours.Leader, ours.Processes));
         runner.Add(Theirs, () => MeasureAsync(redis.Primary, redis.Processes));
+        if (floor is not null)
+        {
+            runner.Add(Floor, () => MeasureAsync(floor.Leader, floor.Processes));
+        }
+
         await runner.RunAsync(run.Stop);
-        IEnumerable<string> sides = runner.Names.Select(side =>
-            $"{side} {runner.Of(side, static it => it.Rate).Median,7:N0}/s, "
-            + $"{runner.Of(side, static it => it.CpuUs).Median,5:N1} us of CPU");
-        run.Print($"{name,-20} {string.Join("; ", sides)}; ratio {runner.Ratio(Ours, Theirs, static it => it.Rate)}");
+        run.Print($"{name,-20} {Side(Ours)}; {Side(Theirs)}; ratio {runner.Ratio(Ours, Theirs, static it => it.Rate)}");
+        if (floor is not null)
+        {
+            run.Print($"{"",-20} {Side(Floor)}; floor / Redis {runner.Ratio(Floor, Theirs, static it => it.Rate)}; "
+                + $"CPU / floor's {runner.Ratio(Ours, Floor, static it => it.CpuUs)}");
+        }
+
+        string Side(string side) => $"{side} {runner.Of(side, static it => it.Rate).Median,7:N0}/s, "
+            + $"{runner.Of(side, static it => it.CpuUs).Median,5:N1} us of CPU";
 
         async Task<Throughput> MeasureAsync(IPEndPoint server, IReadOnlyList<ChildProcess> processes)
         {

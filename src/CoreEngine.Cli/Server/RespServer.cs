@@ -48,12 +48,12 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly Task _ticking;
     private bool _isStopping;
 
-    private RespServer(ServerState state, Socket listener, IPoller poller)
+    private RespServer(ServerState state, Socket listener, bool isPortable)
     {
         _state = state;
         _listener = listener;
         CallBatch calls = state.Group.Runtime.Inbox.CreateBatch();
-        _loop = new SocketLoop(poller, calls.Submit, error => state.LogFailure("serving clients", error));
+        _loop = new SocketLoop(isPortable, calls.Submit, error => state.LogFailure("serving clients", error));
         _parts = new ColdPool<SessionParts>(
             () => new SessionParts(state, _loop, calls), static parts => parts.TryReset(), PartsKeptMax);
         _accepting = AcceptAsync();
@@ -85,8 +85,7 @@ internal sealed class RespServer : IAsyncDisposable
             listener.Bind(endpoint);
             listener.Listen(512);
             state.Endpoint = (IPEndPoint)listener.LocalEndPoint!;
-            return new RespServer(
-                state, listener, OperatingSystem.IsLinux() && !isPortable ? new EpollPoller() : new SelectPoller());
+            return new RespServer(state, listener, isPortable);
         }
         catch (SocketException error)
         {

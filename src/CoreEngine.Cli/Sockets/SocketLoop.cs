@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -11,15 +12,16 @@ namespace CoreEngine.Cli.Sockets;
 /// <remarks>A round completes the operations of the ready sockets, and then runs the work posted so far. Work that is
 /// posted meanwhile waits for the next round, so no connection can keep the thread. The queue is bounded by its users:
 /// a connection has at most a few continuations.</remarks>
-internal sealed class SocketLoop : SynchronizationContext, IAsyncDisposable
+internal sealed class SocketLoop : SynchronizationContext, IBatchThread, IAsyncDisposable
 {
     /// <summary>The pause after a failed poll, which would otherwise be repeated at once.</summary>
     private const int RetryMs = 100;
 
+    [SuppressMessage("Usage", "CA2213", Justification = "The thread disposes of it when it ends.")]
     private readonly IPoller _poller;
     private readonly Action _endRound;
     private readonly Action<Exception> _log;
-    private readonly Action _wake;
+    private readonly SendOrPostCallback _resumeNext;
     private readonly List<(LoopSocket Socket, Readiness Ready)> _ready = [];
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Thread _thread;
@@ -36,12 +38,20 @@ internal sealed class SocketLoop : SynchronizationContext, IAsyncDisposable
     private bool _isAsleep;
     private bool _isStopping;
 
-    /// <param name="poller">The poller, which the loop now owns.</param>
+    /// <summary>The shard that waits for the end of this round.</summary>
+    private Completions? _waiting;
+
+    /// <param name="isPortable">Polls as on Windows and macOS, also on Linux.</param>
     /// <param name="endRound">Runs after the work of each round.</param>
     /// <param name="log">Gets the exceptions that reach the loop. It must not throw.</param>
-    internal SocketLoop(IPoller poller, Action endRound, Action<Exception> log)
+    internal SocketLoop(bool isPortable, Action endRound, Action<Exception> log)
     {
-        (_poller, _endRound, _log, _wake) = (poller, endRound, log, Wake);
+        _poller = OperatingSystem.IsLinux() && !isPortable ? new EpollPoller() : new SelectPoller();
+        (_endRound, _log) = (endRound, log);
+
+        // Most clients write again after a reply. One more round lets those writes join the waiting ones.
+        SendOrPostCallback resume = waiting => _waiting = (Completions?)waiting;
+        _resumeNext = waiting => Post(resume, waiting);
         _thread = new Thread(Run) { IsBackground = true, Name = "coreengine-clients" };
         _thread.UnsafeStart();
     }
@@ -62,9 +72,21 @@ internal sealed class SocketLoop : SynchronizationContext, IAsyncDisposable
             _posted.Add((d, state));
         }
 
-        if (Volatile.Read(ref _isAsleep) && !Completions.TryWakeLater(_wake))
+        if (!Completions.TryWakeLater(this))
         {
             Wake();
+        }
+    }
+
+    void IBatchThread.Wake(Completions? waiting)
+    {
+        if (waiting is null)
+        {
+            Wake();
+        }
+        else
+        {
+            Post(_resumeNext, waiting);
         }
     }
 
@@ -134,7 +156,14 @@ internal sealed class SocketLoop : SynchronizationContext, IAsyncDisposable
         }
 
         _running.Clear();
-        Run(static action => ((Action)action!)(), _endRound);
+        Run(static loop => ((SocketLoop)loop!).EndRound(), this);
+    }
+
+    private void EndRound()
+    {
+        _endRound();
+        _waiting?.BatchResumed();
+        _waiting = null;
     }
 
     private void Run(SendOrPostCallback work, object? state)
@@ -152,7 +181,7 @@ internal sealed class SocketLoop : SynchronizationContext, IAsyncDisposable
 
     private void Wake()
     {
-        if (Interlocked.Exchange(ref _isAsleep, false))
+        if (Volatile.Read(ref _isAsleep) && Interlocked.Exchange(ref _isAsleep, false))
         {
             lock (_pollerLock)
             {

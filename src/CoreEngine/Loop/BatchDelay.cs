@@ -24,6 +24,9 @@ internal sealed class BatchDelay(EngineLoop loop)
     /// <summary>Callers resume within this time unless one blocks. Worth waiting even if writes take no time.</summary>
     private const long CallersNs = 100_000;
 
+    /// <summary>Added to the wait for the callers of a <see cref="CallBatch"/>, who each send a reply first.</summary>
+    private const long BatchCallersNs = 1_000_000;
+
     /// <summary>With more groups, some caller is always about to propose, and waiting lengthens turns.</summary>
     private const int GroupsMax = 16;
 
@@ -81,6 +84,7 @@ internal sealed class BatchDelay(EngineLoop loop)
         bool isOver = !AnyInLog && loop.Shard.Completions.AreAllTaken;
         bool isWorthwhile = isWritten && !isOver && MayPayOff;
         long most = isWorthwhile ? long.Min(WritesWaited * (loop.Shard.Now - _takenAt), WaitNsMax) : 0;
+        most += isWorthwhile && loop.Shard.Completions.HasBatchCallers ? BatchCallersNs : 0;
         _round.Turned(loop.Shard.Now, most, isOver);
         if (isWritten)
         {

@@ -14,6 +14,15 @@ internal interface IResumable
     void Resume();
 }
 
+/// <summary>The thread that resumes the callers of a <c>CallBatch</c>.</summary>
+internal interface IBatchThread
+{
+    /// <summary>Any thread: calls have completed.</summary>
+    /// <param name="waiting">If set, the shard may delay small writes until <see cref="Completions.BatchResumed"/>.
+    /// </param>
+    void Wake(Completions? waiting);
+}
+
 /// <summary>A <see cref="Resumption"/>, or at once for a <see cref="BlockingCall"/>.</summary>
 internal enum ResumeMode : byte
 {
@@ -57,9 +66,13 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
     private readonly Action<bool> _call = call;
 
-    /// <summary>Wakes the thread whose batched calls have completed since the last dispatch; null if none have.
+    /// <summary>The thread whose batched calls have completed since the last dispatch, and how many it awaited.
     /// </summary>
-    private Action? _wake;
+    private IBatchThread? _batchThread;
+    private int _batchCallers;
+
+    /// <summary>That thread has yet to call <see cref="BatchResumed"/>.</summary>
+    private volatile bool _isBatchResuming;
     private Chunk? _free;
     private Chunk? _filling;
     private Chunk? _running;
@@ -81,7 +94,11 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     /// Any thread. Whether workers have taken all completed callers, except perhaps behind a blocked one. Chunks start
     /// in order, so only the newest is checked.
     /// </summary>
-    internal bool AreAllTaken => Volatile.Read(ref _filling) is null && (Volatile.Read(ref _running)?.IsTaken ?? true);
+    internal bool AreAllTaken =>
+        Volatile.Read(ref _filling) is null && (Volatile.Read(ref _running)?.IsTaken ?? true) && !_isBatchResuming;
+
+    /// <summary>The last wake-up of an <see cref="IBatchThread"/> was for several callers.</summary>
+    internal bool HasBatchCallers { get; private set; }
 
     /// <summary>Any thread. Returns true if a caller need not wake the shard, because its chunk will.</summary>
     internal bool TryCoalesceWake()
@@ -93,8 +110,25 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     /// <summary>Any thread. Within the continuation of a batched call, postpones a wake-up until the turn has
     /// completed the other calls too. A thread that woke at the first would take them one by one.</summary>
     /// <returns>False if the caller must wake its thread itself.</returns>
-    internal static bool TryWakeLater(Action wake) =>
-        _notifying is { } completions && ReferenceEquals(completions._wake ??= wake, wake);
+    internal static bool TryWakeLater(IBatchThread thread)
+    {
+        if (_notifying is not { } completions || (completions._batchThread ??= thread) != thread)
+        {
+            return false;
+        }
+
+        completions._batchCallers++;
+        return true;
+    }
+
+    /// <summary>Any thread: the callers of a batch have resumed, and their next calls are queued.</summary>
+    internal void BatchResumed()
+    {
+        // The shard sets its parked flag, then checks this one.
+        _isBatchResuming = false;
+        Interlocked.MemoryBarrier();
+        _call(false);
+    }
 
     /// <summary>Adds a waiting caller whose result is ready.</summary>
     internal void Add(IResumable source, ResumeMode mode = ResumeMode.Pool)
@@ -178,10 +212,16 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
     private void WakeBatch()
     {
-        if (_wake is { } wake)
+        if (_batchThread is { } thread)
         {
-            _wake = null;
-            wake();
+            HasBatchCallers = _batchCallers > 1;
+            (_batchThread, _batchCallers) = (null, 0);
+            if (HasBatchCallers)
+            {
+                _isBatchResuming = true;
+            }
+
+            thread.Wake(HasBatchCallers ? this : null);
         }
     }
 

@@ -13,6 +13,10 @@ namespace CoreEngine.Sqlite;
 internal sealed class CommandRunner : IDisposable
 {
     internal const int CachedMax = 128;
+
+    /// <summary>This many commands get a savepoint after a rejection. That is many batches, so repeats cost little.
+    /// </summary>
+    internal const int CautiousCommands = 16_384;
     private const int CachedLengthMax = 4096;
 
     /// <summary>The engine's statements. Their texts are constants, so references are compared.</summary>
@@ -28,6 +32,9 @@ internal sealed class CommandRunner : IDisposable
     private bool _wasClosed;
     private bool _isRolledBack;
     private bool _isDetached;
+
+    /// <summary>How many of the <see cref="CautiousCommands"/> are left.</summary>
+    private int _cautious;
 
     internal CommandRunner(DbConnection connection, Func<bool> isStrict)
     {
@@ -60,6 +67,9 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>Whether other connections, and so a restart, no longer see what this one writes.</summary>
     internal bool IsDetached => _isDetached |= _hooks is { HasMoved: true };
 
+    /// <summary>Whether a batch may be tried without savepoints. False once such an attempt has failed.</summary>
+    internal bool MayOmitSavepoints => _cautious == 0 && _hooks is { NeedsSavepoints: false };
+
     private static bool HasStackTraces =>
         !AppContext.TryGetSwitch("System.Diagnostics.StackTrace.IsSupported", out bool isSupported) || isSupported;
 
@@ -78,9 +88,8 @@ internal sealed class CommandRunner : IDisposable
     internal EngineScope Enter()
     {
         _hooks?.Scope = SqlScope.Engine;
-        return _wasClosed
-            ? throw new InvalidOperationException("The application closed Connection. Leave it open, and restart.")
-            : new(_hooks);
+        ThrowIfClosed();
+        return new(_hooks);
     }
 
     /// <summary>Throws if the file is lost, or if <paramref name="reader"/> sees another one. That is final.</summary>
@@ -150,9 +159,12 @@ internal sealed class CommandRunner : IDisposable
     }
 
     /// <summary>Runs the application's code inside the batch's transaction.</summary>
+    /// <param name="hasSavepoint">If false, a rejection only means that the batch must be repeated with savepoints.
+    /// </param>
     /// <exception cref="CommandRejectedException">Its changes are undone. See also <see cref="TakeRollback"/>.
     /// </exception>
-    internal T Run<TIn, T>(SqlScope scope, CommandContext context, TIn input, Func<TIn, CommandContext, T> run)
+    internal T Run<TIn, T>(
+        SqlScope scope, CommandContext context, TIn input, Func<TIn, CommandContext, T> run, bool hasSavepoint = true)
     {
         if (scope == SqlScope.Command)
         {
@@ -163,8 +175,13 @@ internal sealed class CommandRunner : IDisposable
             ReadStoredExpressions();
         }
 
+        if (hasSavepoint)
+        {
+            _cautious = int.Max(_cautious - 1, 0);
+            ExecutePrepared("SAVEPOINT coreengine_command");
+        }
+
         // The DELETE sets changes() to 0.
-        ExecutePrepared("SAVEPOINT coreengine_command");
         ExecutePrepared("DELETE FROM coreengine_state WHERE 0");
         try
         {
@@ -176,14 +193,14 @@ internal sealed class CommandRunner : IDisposable
 
             CheckResult();
             CheckDates(scope);
-            ExecutePrepared("RELEASE coreengine_command");
+            Release(hasSavepoint);
             return result;
         }
         catch (Exception error)
         {
             // An ORM may wrap a SQL error in any type; rethrown unless the input caused it.
             Exception cause = _errors.LocalFailure ?? _hooks?.Rollback ?? Discarded(scope) ?? error;
-            ExceptionDispatchInfo.Throw(Undo(cause));
+            ExceptionDispatchInfo.Throw(Undo(cause, hasSavepoint));
             throw;
         }
     }
@@ -191,7 +208,7 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>Keeps the next step of a version rise from drawing the same random numbers again.</summary>
     internal void ContinueEntry() => _hooks?.Functions.ContinuesEntry = !KeepsOldSql;
 
-    /// <summary>Whether SQLite rolled back the whole batch with the last rejection. True only once.</summary>
+    /// <summary>Whether the last rejection undoes the whole batch. True only once.</summary>
     internal bool TakeRollback() => Interlocked.Exchange(ref _isRolledBack, false);
 
     public void Dispose()
@@ -240,9 +257,14 @@ internal sealed class CommandRunner : IDisposable
 
     internal void ReadStoredExpressions()
     {
+        const string VirtualTables = """
+            SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema)
+            WHERE type = 'table' AND rootpage = 0
+            """;
         ClearCache();
         _hooks?.IsDirty = false;
         _hooks?.Dates.Load(Connection);
+        _hooks?.NeedsSavepoints |= Connection.Column<long>(VirtualTables) is not [];
         _hooks?.Functions.StoredExpressions = [.. Connection
             .Column<string>("SELECT sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql NOT NULL")
             .SelectMany(SqlText.StoredExpressions)];
@@ -310,8 +332,32 @@ internal sealed class CommandRunner : IDisposable
         }
     }
 
+    private void ThrowIfClosed()
+    {
+        if (_wasClosed)
+        {
+            throw new InvalidOperationException("The application closed Connection. Leave it open, and restart.");
+        }
+    }
+
+    /// <summary>Ends a command that has succeeded. Fails if the batch's transaction has ended meanwhile.</summary>
+    private void Release(bool hasSavepoint)
+    {
+        if (hasSavepoint)
+        {
+            ExecutePrepared("RELEASE coreengine_command");
+            return;
+        }
+
+        ThrowIfClosed();
+        if (_hooks is not { NeedsSavepoints: false, IsInTransaction: true })
+        {
+            throw new CommandRejectedException("The command needs a savepoint.");
+        }
+    }
+
     /// <returns>A rejection, or the error that stops the replica.</returns>
-    private Exception Undo(Exception error)
+    private Exception Undo(Exception error, bool hasSavepoint)
     {
         if (error is not CommandRejectedException && SqlErrors.FindInputError(error) is { } input)
         {
@@ -319,11 +365,17 @@ internal sealed class CommandRunner : IDisposable
             error = new CommandRejectedException(denial ?? input.Message, error);
         }
 
-        if (error is CommandRejectedException && _hooks?.Rollback is not null)
+        if (error is not CommandRejectedException)
+        {
+            return error;
+        }
+
+        _cautious = CautiousCommands;
+        if (_hooks is not null && (_hooks.Rollback is not null || !hasSavepoint))
         {
             (_isRolledBack, _hooks.IsDirty) = (true, true);
         }
-        else if (error is CommandRejectedException)
+        else
         {
             ExecutePrepared("ROLLBACK TO coreengine_command; RELEASE coreengine_command");
         }

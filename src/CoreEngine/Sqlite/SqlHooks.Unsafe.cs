@@ -24,7 +24,8 @@ internal sealed unsafe class SqlHooks : IDisposable
     // The authorizer's answers and actions: https://sqlite.org/c3ref/c_alter_table.html.
     private const int Allow = 0, Deny = 1, Ignore = 2;
     private const int Delete = 9, DropTable = 11, Insert = 18, Pragma = 19, Read = 20, Select = 21, Transaction = 22;
-    private const int Update = 23, Attach = 24, Analyze = 28, Function = 31, Savepoint = 32, Recursive = 33;
+    private const int Update = 23, Attach = 24, Analyze = 28, CreateVirtualTable = 29, Function = 31, Savepoint = 32;
+    private const int Recursive = 33;
     private const int DeferredForeignKeys = 10, WriteTransaction = 2, FileHasMoved = 20;
 
     /// <summary>These give equal results on all replicas. What they set lasts until the command ends.</summary>
@@ -84,6 +85,13 @@ internal sealed unsafe class SqlHooks : IDisposable
     internal bool AllowsReuse =>
         Scope is SqlScope.Command or SqlScope.Query && !IsDirty && !_hasTransaction && Rollback is null;
 
+    /// <summary>A command could have another effect without its savepoint. Once true, it stays so.</summary>
+    /// <remarks>Releasing that savepoint also ends those that the command has left open. And at each savepoint, a
+    /// full-text table writes its pending terms as a new segment, which snapshots contain.</remarks>
+    internal bool NeedsSavepoints { get; set; }
+
+    internal bool IsInTransaction => Api.GetAutocommit(_db) == 0;
+
     /// <summary>Why a statement or a commit was last refused.</summary>
     internal string? Denial { get; set; }
 
@@ -127,7 +135,7 @@ internal sealed unsafe class SqlHooks : IDisposable
         Functions.BeginCommand(context, isUtc: scope != SqlScope.Lenient);
     }
 
-    internal void OnError(Exception error) => Rollback ??= Api.GetAutocommit(_db) != 0 ? error : null;
+    internal void OnError(Exception error) => Rollback ??= IsInTransaction ? null : error;
 
     internal void EndCommand()
     {
@@ -218,6 +226,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     {
         IsDirty |= ChangesConnection(action, first, database);
         _hasTransaction |= action == Transaction;
+        NeedsSavepoints |= action is Transaction or Savepoint or CreateVirtualTable;
         if (Scope == SqlScope.Lenient || (Scope == SqlScope.Query && !_isStrict()))
         {
             return Allow;

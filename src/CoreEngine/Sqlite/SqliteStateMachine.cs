@@ -229,7 +229,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     }
 
     /// <summary>Applies a committed command and returns its reply. Change nothing but the database: it can run again
-    /// if its transaction is rolled back.</summary>
+    /// if its transaction is rolled back, as after the rejection of a command in the same batch.</summary>
     /// <exception cref="CommandRejectedException">Rolls back and fails this command only, as does a SQL error that
     /// its input causes. Any other exception stops the group.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
@@ -375,6 +375,8 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     }
 
     /// <summary>A ROLLBACK constraint undoes the whole batch. It then starts again without that command.</summary>
+    /// <remarks>Replicas differ in whether they try a batch without savepoints. So nothing is kept of an attempt in
+    /// which a savepoint would have mattered, not even the rejection.</remarks>
     private async ValueTask ApplyBatchAsync(PersistentBatch batch, CancellationToken cancellationToken)
     {
         SqlScope scope = Rules.IsStrict ? SqlScope.Command : SqlScope.Lenient;
@@ -383,6 +385,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         for (bool isLost = true; isLost;)
         {
             (isLost, RejectionDigest) = (false, digest);
+            bool hasSavepoints = scope != SqlScope.Command || batch.Commands.Count == 1 || !Runner.MayOmitSavepoints;
             Runner.ExecutePrepared("BEGIN IMMEDIATE");
             try
             {
@@ -393,11 +396,12 @@ public abstract class SqliteStateMachine<TCommand, TReply>
                     {
                         return rejections.TryGetValue(context.Index, out CommandRejectedException? known)
                             ? throw new CommandRejectedException(known.Message)
-                            : new(Runner.Run(scope, context, command, apply));
+                            : new(Runner.Run(scope, context, command, apply, hasSavepoints));
                     }
                     catch (CommandRejectedException rejection) when (Runner.TakeRollback())
                     {
-                        (isLost, rejections[context.Index]) = (true, rejection);
+                        isLost = true;
+                        _ = hasSavepoints && rejections.TryAdd(context.Index, rejection);
                         throw new OperationCanceledException();
                     }
                 }).ConfigureAwait(false);

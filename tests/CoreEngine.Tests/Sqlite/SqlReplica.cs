@@ -27,6 +27,9 @@ internal sealed class SqlReplica(string schema, Func<DbConnection> connect)
     /// <summary>Replaces running the command as SQL.</summary>
     internal Func<DbConnection, string, object?>? Handler { get; set; }
 
+    /// <summary>That of the last command.</summary>
+    internal CommandContext Context { get; private set; }
+
     internal DbConnection Database => Connection;
 
     internal int Version => ApplicationVersion;
@@ -87,8 +90,11 @@ internal sealed class SqlReplica(string schema, Func<DbConnection> connect)
         return view.Hash(default).Hash;
     }
 
-    protected override string Apply(string command, CommandContext context) =>
-        Handler is null ? Rows(command) : $"{Handler(Connection, command)}";
+    protected override string Apply(string command, CommandContext context)
+    {
+        Context = context;
+        return Handler is null ? Rows(command) : $"{Handler(Connection, command)}";
+    }
 
     private sealed class Utf8Text : ISerializer<string>
     {

@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace CoreEngine.Recipes.Storage;
@@ -15,12 +16,15 @@ internal sealed class RequestTable<T> : IComparer<int>
     private const int PageRows = 8192;
     private const int FirstRows = 16;
 
-    /// <summary>A new write's ID nearly always belongs among this many of the youngest.</summary>
-    private const int YoungRows = 1024;
+    /// <summary>New rows wait to be sorted until there are this many, unless one of them is the oldest.</summary>
+    private const int UnsortedMax = 1024;
+
+    private const int PreloadRows = 32;
+    private const int Removed = -1;
 
     private readonly List<(RequestId Id, T Value)[]> _pages = [new (RequestId, T)[FirstRows]];
 
-    /// <summary>By row, the next one of its bucket or of the free list.</summary>
+    /// <summary>By row, the next one of its bucket or of the free list, or <see cref="Removed"/>.</summary>
     private readonly List<int> _next = [0];
 
     /// <summary>The evictable rows. From <see cref="_first"/> to <see cref="_sortedEnd"/> they are ordered by age.
@@ -30,6 +34,9 @@ internal sealed class RequestTable<T> : IComparer<int>
     private int _free;
     private int _first;
     private int _sortedEnd;
+
+    /// <summary>The oldest row after <see cref="_sortedEnd"/>.</summary>
+    private int _oldestUnsorted;
 
     internal int Count { get; private set; }
 
@@ -68,6 +75,7 @@ internal sealed class RequestTable<T> : IComparer<int>
         if (isEvictable)
         {
             _order.Add(row);
+            _oldestUnsorted = _oldestUnsorted == 0 || Compare(row, _oldestUnsorted) < 0 ? row : _oldestUnsorted;
         }
 
         return true;
@@ -77,7 +85,7 @@ internal sealed class RequestTable<T> : IComparer<int>
     {
         ref int link = ref LinkTo(id);
         int row = link;
-        (link, Count) = (_next[row], Count - 1);
+        (link, _next[row], Count) = (_next[row], Removed, Count - 1);
         if (!isEvictable)
         {
             Free(row);
@@ -87,16 +95,16 @@ internal sealed class RequestTable<T> : IComparer<int>
     /// <summary>Returns the evictable row with the oldest ID, or null.</summary>
     internal (RequestId Id, T Value)? FindOldest()
     {
-        Sort();
-        while (_first < _order.Count && LinkTo(At(_order[_first]).Id) != _order[_first])
+        for (SortIfDue(); _first < _order.Count && _next[_order[_first]] == Removed; SortIfDue())
         {
             Free(_order[_first++]);
+            _ = _first % PreloadRows == 0 ? Preload() : 0;
         }
 
         if (_first > _order.Count / 2)
         {
             _order.RemoveRange(0, _first);
-            (_first, _sortedEnd) = (0, _order.Count);
+            (_first, _sortedEnd) = (0, _sortedEnd - _first);
         }
 
         return _first < _order.Count ? At(_order[_first]) : null;
@@ -151,16 +159,35 @@ internal sealed class RequestTable<T> : IComparer<int>
         return _next.Count - 1;
     }
 
-    /// <summary>Sorts the new rows and merges them in from the back, so that each old row moves at most once.
-    /// </summary>
-    private void Sort()
+    /// <summary>Reads what the next evictions need, so that their cache misses overlap.</summary>
+    /// <returns>A sum that keeps the compiler from removing the reads.</returns>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ulong Preload()
     {
-        int count = _order.Count - _sortedEnd;
-        if (count == 0)
+        ulong sum = 0;
+        foreach (int row in CollectionsMarshal.AsSpan(_order)[_first..int.Min(_first + PreloadRows, _order.Count)])
         {
-            return;
+            RequestId id = At(row).Id;
+            int head = BucketOf(id);
+            sum ^= At(head).Id.Nonce ^ (ulong)(_next[head] ^ id.Anchor.Length);
         }
 
+        return sum;
+    }
+
+    private void SortIfDue()
+    {
+        int count = _order.Count - _sortedEnd;
+        if (count > 0 && (count >= UnsortedMax || _first == _sortedEnd || Compare(_oldestUnsorted, _order[_first]) < 0))
+        {
+            Sort(count);
+        }
+    }
+
+    /// <summary>Sorts the new rows and merges them in from the back, so that each old row moves at most once.
+    /// </summary>
+    private void Sort(int count)
+    {
         _order.Sort(_sortedEnd, count, this);
         int[] added = ArrayPool<int>.Shared.Rent(count);
         Span<int> order = CollectionsMarshal.AsSpan(_order);
@@ -175,16 +202,17 @@ internal sealed class RequestTable<T> : IComparer<int>
         }
 
         ArrayPool<int>.Shared.Return(added);
-        _sortedEnd = _order.Count;
+        (_sortedEnd, _oldestUnsorted) = (_order.Count, 0);
     }
 
-    /// <summary>Where a row belongs among the sorted ones before <paramref name="end"/>.</summary>
+    /// <summary>Where a row belongs among the sorted ones before <paramref name="end"/>. That is usually close.
+    /// </summary>
     private int PlaceOf(int row, int end)
     {
-        int start = end - YoungRows;
-        if (start < _first || Compare(_order[start], row) >= 0)
+        int start = end;
+        for (int step = 1; start > _first && Compare(_order[start - 1], row) > 0; step *= 2)
         {
-            start = _first;
+            (start, end) = (int.Max(start - step, _first), start - 1);
         }
 
         int at = _order.BinarySearch(start, end - start, row, this);

@@ -57,37 +57,37 @@ internal readonly struct VersionList : IReadOnlyList<KeyVersion>
 /// <summary>Versions in a ring whose length is a power of two.</summary>
 internal sealed class VersionQueue
 {
-    private KeyVersion[] _ring = [];
+    /// <summary>With its digest, a version can be collected without reading its value.</summary>
+    private (KeyVersion Version, ulong Digest)[] _ring = [];
     private int _first;
+
+    internal StoreKey Key { get; set; }
 
     internal int Count { get; private set; }
 
     /// <summary>Describes the last version, so that the next write need not load it.</summary>
     internal (ulong Timestamp, int? Length) Newest { get; private set; }
 
-    /// <summary>Reads from this timestamp on do not need the oldest version.</summary>
-    internal ulong CollectableAt => this[this[0].Value is null ? 0 : 1].Timestamp;
+    internal KeyVersion this[int index] => _ring[(_first + index) & (_ring.Length - 1)].Version;
 
-    internal KeyVersion this[int index] => _ring[(_first + index) & (_ring.Length - 1)];
-
-    internal VersionQueue Copy() => new() { _ring = ToRing(Count), Count = Count, Newest = Newest };
+    internal VersionQueue Copy() => new() { _ring = ToRing(Count), Key = Key, Count = Count, Newest = Newest };
 
     internal void Clear() => (_ring, _first, Count) = ([], 0, 0);
 
-    internal void Enqueue(KeyVersion version)
+    internal void Enqueue(KeyVersion version, ulong digest)
     {
         if (Count == _ring.Length)
         {
             (_ring, _first) = (ToRing(Count + 1), 0);
         }
 
-        _ring[(_first + Count++) & (_ring.Length - 1)] = version;
+        _ring[(_first + Count++) & (_ring.Length - 1)] = (version, digest);
         Newest = (version.Timestamp, version.Value?.Length);
     }
 
-    internal KeyVersion Dequeue()
+    internal (KeyVersion Version, ulong Digest) Dequeue()
     {
-        KeyVersion oldest = _ring[_first];
+        (KeyVersion, ulong) oldest = _ring[_first];
         _ring[_first] = default;
         (_first, Count) = ((_first + 1) & (_ring.Length - 1), Count - 1);
         if (Shrinking.IsSparse(Count, _ring.Length))
@@ -98,12 +98,12 @@ internal sealed class VersionQueue
         return oldest;
     }
 
-    private KeyVersion[] ToRing(int capacity)
+    private (KeyVersion, ulong)[] ToRing(int capacity)
     {
-        var ring = new KeyVersion[BitOperations.RoundUpToPowerOf2((uint)int.Max(capacity, 2))];
+        var ring = new (KeyVersion, ulong)[BitOperations.RoundUpToPowerOf2((uint)int.Max(capacity, 2))];
         for (int i = 0; i < Count; i++)
         {
-            ring[i] = this[i];
+            ring[i] = _ring[(_first + i) & (_ring.Length - 1)];
         }
 
         return ring;

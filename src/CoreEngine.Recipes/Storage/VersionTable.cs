@@ -8,9 +8,8 @@ internal sealed class VersionTable
 {
     private const int VersionOverheadBytes = 64;
 
-    /// <summary>The queue of each key that has an old version, once. The order is total, so it is the same after a
-    /// restore. Those of removed keys are empty, and stay until they reach the front.</summary>
-    private readonly PriorityQueue<bool, Due> _collectable = new();
+    /// <summary>Those of removed keys have an empty queue, and stay until they reach the front.</summary>
+    private readonly CollectionOrder _collectable = new();
 
     /// <summary>An empty queue. Under steady writes, one key needs a queue whenever another is done with it.</summary>
     private VersionQueue? _spare;
@@ -27,10 +26,10 @@ internal sealed class VersionTable
     internal ChainIndex Chains { get; } = new();
 
     /// <summary>The lowest timestamp at which <see cref="TryCollect"/> has work, or null.</summary>
-    internal ulong? CollectableAt => _collectable.TryPeek(out _, out Due due) ? due.At : null;
+    internal ulong? CollectableAt => _collectable.First?.At;
 
     /// <summary>The keys that have old versions. Any thread may read it, as an estimate.</summary>
-    internal int CollectableKeys => _collectable.Count;
+    internal int CollectableKeys { get; private set; }
 
     /// <summary>Reads below this timestamp may need a version that was collected. It only rises.</summary>
     internal ulong Horizon { get; private set; }
@@ -76,26 +75,26 @@ internal sealed class VersionTable
 
         (key, _newest.Now) = (found?.Key ?? key, ulong.Max(_newest.Now, version.Timestamp));
         LiveBytes += LiveBytesOf(key, version.Value?.Length) - LiveBytesOf(key, latest.Length);
-        Account(key, version, 1);
-        if (found?.Versions.Queue is { } queued)
-        {
-            queued.Enqueue(version);
-        }
-        else if (found is null && version.Value is not null)
+        ulong digest = DigestOf(key, version);
+        Account(key, version, digest, 1);
+        if (found is null && version.Value is not null)
         {
             Chains.Set(new VersionChain(key, new(version.Timestamp, version.Value)));
+            return;
         }
-        else
-        {
-            (VersionQueue queue, _spare) = (_spare ?? new(), null);
-            if (found.HasValue)
-            {
-                queue.Enqueue(found.Value.Latest);
-            }
 
-            queue.Enqueue(version);
-            Chains.Set(new VersionChain(key, new(queue)));
-            _collectable.Enqueue(true, new(queue.CollectableAt, key, queue));
+        VersionQueue queue = found?.Versions.Queue ?? AddQueue(key, found?.Latest);
+        queue.Enqueue(version, digest);
+
+        // A value is old from its successor's timestamp on, and a tombstone from its own.
+        if (latest.Length is not null)
+        {
+            _collectable.Add(new(version.Timestamp, queue));
+        }
+
+        if (version.Value is null)
+        {
+            _collectable.Add(new(version.Timestamp, queue));
         }
     }
 
@@ -108,10 +107,11 @@ internal sealed class VersionTable
 
         foreach (KeyVersion version in chain.Versions)
         {
-            Account(key, version, -1);
+            Account(key, version, DigestOf(key, version), -1);
         }
 
         LiveBytes -= LiveBytesOf(key, chain.Versions.Newest.Length);
+        CollectableKeys -= chain.Versions.Queue is null ? 0 : 1;
         chain.Versions.Queue?.Clear();
         Chains.Remove(key);
     }
@@ -120,33 +120,27 @@ internal sealed class VersionTable
     /// <returns>False if there is none.</returns>
     internal bool TryCollect(ulong timestamp)
     {
-        while (_collectable.TryPeek(out _, out Due due) && due.At <= timestamp)
+        while (_collectable.First is var (at, queue) && at <= timestamp)
         {
-            VersionQueue queue = due.Queue;
-            _collectable.Dequeue();
-            _collectable.ShrinkIfSparse();
+            _collectable.RemoveFirst();
             if (queue.Count == 0)
             {
                 continue;
             }
 
-            RaiseHorizon(due.At);
-            KeyVersion oldest = queue.Dequeue();
-            Account(due.Key, oldest, -1);
+            RaiseHorizon(at);
+            (KeyVersion oldest, ulong digest) = queue.Dequeue();
+            Account(queue.Key, oldest, digest, -1);
             _spareValue = oldest.Timestamp > _newest.Captured ? oldest.Value : null;
             if (queue.Count == 0)
             {
-                Chains.Remove(due.Key);
-                _spare = queue;
+                Chains.Remove(queue.Key);
+                (_spare, CollectableKeys) = (queue, CollectableKeys - 1);
             }
             else if (queue.Count == 1 && queue[0].Value is { } value)
             {
-                Chains.Set(new VersionChain(due.Key, new(queue.Dequeue().Timestamp, value)));
-                _spare = queue;
-            }
-            else
-            {
-                _collectable.Enqueue(true, due with { At = queue.CollectableAt });
+                Chains.Set(new VersionChain(queue.Key, new(queue.Dequeue().Version.Timestamp, value)));
+                (_spare, CollectableKeys) = (queue, CollectableKeys - 1);
             }
 
             return true;
@@ -196,15 +190,27 @@ internal sealed class VersionTable
 
     private static int LiveBytesOf(StoreKey key, int? valueLength) => SizeOf(key, null) + valueLength ?? 0;
 
-    private void Account(StoreKey key, KeyVersion version, int sign)
+    private static ulong DigestOf(StoreKey key, KeyVersion version) =>
+        new StableHash(version.Timestamp).Add(key.Span).AddValue(version.Value).Value;
+
+    private void Account(StoreKey key, KeyVersion version, ulong digest, int sign)
     {
         _bytes += sign * SizeOf(key, version.Value);
-        Digest ^= new StableHash(version.Timestamp).Add(key.Span).AddValue(version.Value).Value;
+        Digest ^= digest;
     }
 
-    /// <summary>A key's queue, ordered by the timestamp from which it has garbage and then by key.</summary>
-    private readonly record struct Due(ulong At, StoreKey Key, VersionQueue Queue) : IComparable<Due>
+    /// <summary>Gives a key a queue, in place of the one value that it may have.</summary>
+    private VersionQueue AddQueue(StoreKey key, KeyVersion? only)
     {
-        public int CompareTo(Due other) => At != other.At ? (At < other.At ? -1 : 1) : Key.CompareTo(other.Key);
+        (VersionQueue queue, _spare) = (_spare ?? new(), null);
+        queue.Key = key;
+        if (only is { } version)
+        {
+            queue.Enqueue(version, DigestOf(key, version));
+        }
+
+        Chains.Set(new VersionChain(key, new(queue)));
+        CollectableKeys++;
+        return queue;
     }
 }

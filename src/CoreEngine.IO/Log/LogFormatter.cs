@@ -24,6 +24,8 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
                 $"The directory already contains a log ({trace}). Format another directory, or move this one away.");
         }
 
+        long firstBytes = long.Min(options.SegmentBytes, options.FirstSegmentBytesMax);
+        uint features = options.Features | (firstBytes < options.SegmentBytes ? LogFormat.ReclaimedSpace : 0);
         var superblock = new Superblock(
             1,
             identity,
@@ -33,8 +35,8 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
             LogFormat.FirstSegment,
             LogFormat.FirstSegment,
             LogFormat.FirstLsn,
-            LogFormat.IncompatibleKnown | options.Features);
-        int result = CreateSegment(LogFormat.FirstSegment, out int file);
+            LogFormat.IncompatibleKnown | features);
+        int result = CreateSegment(LogFormat.FirstSegment, firstBytes, out int file);
         if (result >= 0)
         {
             var header = new SegmentHeader(
@@ -45,7 +47,7 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
                 LogFormat.FirstLsn,
                 0,
                 0,
-                options.SegmentBytes);
+                firstBytes);
             var generation = new SegmentGeneration(SaltFrom(new Prng(options.Seed)));
             result = WriteHeader(file, in header, in generation);
             _ = _io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
@@ -61,7 +63,7 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
 
     /// <summary>Creates a zeroed segment and leaves it open for direct writes. Blocking.</summary>
     /// <returns>Zero or more, or a negative errno.</returns>
-    internal int CreateSegment(ulong sequence, out int file)
+    internal int CreateSegment(ulong sequence, long bytes, out int file)
     {
         file = _io.Run(new IoOp(
             IoKind.Open, IoFlags.Create | IoFlags.Direct, 0, 0, 0, 0, LogFormat.SegmentTemporary));
@@ -72,7 +74,7 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
 
         string name = LogFormat.SegmentName(sequence);
         int result = RunAll(
-            new IoOp(IoKind.Zero, IoFlags.None, file, 0, 0, (int)options.SegmentBytes),
+            new IoOp(IoKind.Zero, IoFlags.None, file, 0, 0, (int)bytes),
             new IoOp(IoKind.Sync, IoFlags.None, file, 0, 0, 0),
             new IoOp(IoKind.Rename, IoFlags.None, 0, 0, 0, 0, LogFormat.SegmentTemporary, name),
             new IoOp(IoKind.SyncDirectory, IoFlags.None, 0, 0, 0, 0));

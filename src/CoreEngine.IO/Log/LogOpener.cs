@@ -20,7 +20,7 @@ internal sealed class LogOpener : IDisposable
     private readonly LogScanner _scanner;
     private readonly RecoveryObserver _observer;
     private readonly Prng _salts;
-    private LogFormatter _formatter;
+    private readonly LogFormatter _formatter;
     private SuperblockReading _superblock = new();
     private LogIdentity _identity;
     private long _newestBytes;
@@ -173,7 +173,6 @@ internal sealed class LogOpener : IDisposable
     private LogOpenResult Prepare(SegmentMap map, IReadOnlyList<string> files)
     {
         Superblock superblock = _superblock.Chosen;
-        _formatter = new LogFormatter(_ring, _options with { SegmentBytes = superblock.SegmentBytes });
         var segments = new SegmentTable();
         foreach (LiveSegment live in map.Live)
         {
@@ -392,12 +391,11 @@ internal sealed class LogOpener : IDisposable
         }
         else
         {
-            int created = _formatter.CreateSegment(sequence, out file);
+            int created = _formatter.CreateSegment(sequence, _newestBytes, out file);
             if (Errno.IsOutOfSpace(-created))
             {
                 _newestBytes = LogFormat.SegmentBytesMin;
-                var formatter = new LogFormatter(_ring, _options with { SegmentBytes = _newestBytes });
-                created = formatter.CreateSegment(sequence, out file);
+                created = _formatter.CreateSegment(sequence, _newestBytes, out file);
             }
 
             if (created < 0)

@@ -15,6 +15,10 @@ internal sealed record LogOptions
     /// <summary>The segment file size, a multiple of 4 KiB. Used only to format; the superblock keeps it.</summary>
     internal long SegmentBytes { get; init; } = 64 * 1024 * 1024;
 
+    /// <summary>The size limit of a new log's first segment, a multiple of 4 KiB. Used only to format.</summary>
+    /// <remarks>A start waits for its zeroes, and it must last until the first spare is ready.</remarks>
+    internal long FirstSegmentBytesMax { get; init; } = 16 * 1024 * 1024;
+
     /// <summary>The index of this log's shard.</summary>
     internal uint Shard { get; init; }
 
@@ -72,6 +76,8 @@ internal sealed record LogOptions
         Invariant.Holds(SegmentBytes >= LogFormat.SegmentBytesMin);
         Invariant.Holds(SegmentBytes % LogFormat.PageBytes == 0);
         Invariant.Holds(SegmentBytes <= int.MaxValue);
+        Invariant.Holds(FirstSegmentBytesMax >= LogFormat.SegmentBytesMin);
+        Invariant.Holds(FirstSegmentBytesMax % LogFormat.PageBytes == 0);
         Invariant.Holds(BatchBytes >= LogFormat.PageBytes);
         Invariant.Holds(BatchBytes <= Limits.BatchBytesMax);
         Invariant.Holds(SubmitBytesMin <= BatchBytes);

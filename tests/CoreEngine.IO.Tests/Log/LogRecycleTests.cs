@@ -13,6 +13,11 @@ namespace CoreEngine.IO.Tests.Log;
 
 public class LogRecycleTests
 {
+    private const int MiB = 1024 * 1024;
+
+    private static readonly LogOptions ShortFirst =
+        LogHarness.Options with { SegmentBytes = 2 * MiB, FirstSegmentBytesMax = MiB };
+
     [Fact]
     public void Io_TrimmedLog_WritesItsOldFilesAgainWithoutZeroingThem()
     {
@@ -196,6 +201,79 @@ public class LogRecycleTests
     }
 
     [Fact]
+    public void Io_NewLog_StartsWithAShortSegmentThatIsNeverRecycled()
+    {
+        var run = new Run(seed: 7, ShortFirst);
+        Assert.Equal([MiB], run.SegmentSizes);
+        Assert.True(Superblock.TryChoose(run.Ring.Medium(LogFormat.SuperblockFile), out Superblock made, out _, out _));
+        Assert.Equal(LogFormat.IncompatibleKnown | LogFormat.ReclaimedSpace, made.Features);
+
+        SegmentedLog log = run.Open();
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal([MiB, 2 * MiB, 2 * MiB], run.SegmentSizes);
+        run.Fill(log, segments: 5);
+        LogHarness.Settle(log, run.Ring);
+        Assert.True(log.SegmentsRecycled > 0);
+        Assert.All(run.SegmentSizes, static bytes => Assert.Equal(2 * MiB, bytes));
+        run.Check(run.Ring.Copy(), "recycled");
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public void Io_PowerCutAtEveryOperationUntilTheShortSegmentIsGone_LosesNothing()
+    {
+        var run = new Run(seed: 8, ShortFirst);
+        SegmentedLog log = run.Open();
+        run.AppendOne(log, 100);
+        run.CutAtEveryOperation();
+        run.Fill(log, segments: 1);
+        run.AppendOne(log, 100_000);
+        run.AppendOne(log, 100);
+        run.TrimAllButLast(log);
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal(LogFormat.FirstSegment + 1, log.Segments.Oldest.Sequence);
+        Assert.True(run.Cuts > 40, $"{run.Cuts} operations");
+    }
+
+    /// <summary>The rebuilt header has the size of a whole segment.</summary>
+    [Fact]
+    public void Io_BothHeaderPagesOfTheShortSegmentBad_TheLogContinuesInAWholeOne()
+    {
+        var run = new Run(seed: 9, ShortFirst);
+        run.AppendOne(run.Open(), 100);
+        MemoryIoRing ring = run.Ring.Copy();
+        ring.Change(LogFormat.SegmentName(LogFormat.FirstSegment), file =>
+        {
+            file[100] ^= 1;
+            file[4096 + 100] ^= 1;
+        });
+        Assert.True(LogHarness.Open(ring.Copy(), new RecordCollector()).Report.IsFreshSegment);
+        run.Check(ring, "headers bad");
+    }
+
+    [Fact]
+    public void Io_DiskOfThreeSegments_HasTwoSparesAgainOnceTheShortSegmentIsTrimmed()
+    {
+        var run = new Run(seed: 10, ShortFirst);
+        run.Ring.Capacity = (3 * ShortFirst.SegmentBytes) + Superblock.FileBytes;
+        SegmentedLog log = run.Open();
+        LogHarness.Settle(log, run.Ring);
+        Assert.False(log.IsFull);
+
+        run.Fill(log, segments: 1);
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal((true, false, false), (log.IsFull, log.IsOnReserve, log.IsNearlySpent));
+
+        run.AppendOne(log, 100_000);
+        run.AppendOne(log, 100);
+        run.TrimAllButLast(log);
+        LogHarness.Settle(log, run.Ring);
+        log.RetrySpares();
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal((false, 2), (log.IsFull, log.SpareSegmentCount));
+    }
+
+    [Fact]
     public void Io_DirectoryOfAnOlderProgram_IsMarkedBeforeAFileIsUsedAgain()
     {
         MemoryIoRing ring = LogHarness.Formatted();
@@ -220,10 +298,10 @@ public class LogRecycleTests
         private ulong _durable;
         private ulong _trimmed;
 
-        internal Run(int seed)
+        internal Run(int seed, LogOptions? format = null)
         {
             _sizes = new Random(seed);
-            LogHarness.Format(Ring);
+            LogHarness.Format(Ring, format);
         }
 
         internal MemoryIoRing Ring { get; set; } = new();
@@ -231,6 +309,9 @@ public class LogRecycleTests
         internal bool Erases { get; init; }
 
         internal int Cuts { get; private set; }
+
+        internal IEnumerable<int> SegmentSizes => Ring.ListFiles()
+            .Where(static name => LogFormat.TryParseSegment(name, out _)).Select(name => Ring.Medium(name).Length);
 
         internal void CutAtEveryOperation() => Ring.Fault = op =>
         {

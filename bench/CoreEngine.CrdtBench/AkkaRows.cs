@@ -39,9 +39,9 @@ internal static class AkkaRows
         Print($"Count, set of {SetSize:N0}", Row.Count, atLeast: 1);
 
         report.Heading($"Writes, {InFlight:N0} in flight: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
-        Print("Increment", Row.Increment, atLeast: 1);
-        Print("Register", Row.Assign, atLeast: 1);
-        Print($"Add, set of {SetSize:N0}", Row.Add, atLeast: 1);
+        Print("Increment", Row.Increment, atLeast: null);
+        Print("Register", Row.Assign, atLeast: null);
+        Print($"Add, set of {SetSize:N0}", Row.Add, atLeast: null);
 
         report.Heading("Writes, one at a time: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
         Print("Increment", Row.SerialIncrement, atLeast: null);

@@ -32,7 +32,7 @@
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
 #                               runs the tests that need PostgreSQL or MariaDB, then an outbox under faults
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of each release to this build, one replica at a time
-#   ./build.sh platforms [aot] [readytorun] [trimmed] [arm64] [musl] [windows]
+#   ./build.sh platforms [aot] [readytorun] [trimmed] [single-file] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
 #   ./build.sh rdma             runs a cluster on Soft-RoCE in a qemu guest, and cuts its links; needs Debian on x64
 #   ./build.sh power-cuts [ext4] [xfs] [btrfs]
@@ -121,14 +121,14 @@ build_project() {
 
 platforms() {
     local platform
-    [ $# != 0 ] || set -- aot readytorun trimmed arm64 musl windows
+    [ $# != 0 ] || set -- aot readytorun trimmed single-file arm64 musl windows
     for platform in "$@"; do
         case $platform in
             aot) want "NativeAOT cannot link" objcopy:binutils /usr/include/zlib.h:zlib1g-dev ;;
             arm64) want "arm64 cannot run" qemu-aarch64-static:qemu-user-static clang:clang ;;
-            musl | readytorun | trimmed) ;;
+            musl | readytorun | trimmed | single-file) ;;
             windows) want "Windows programs cannot run" wine:wine /usr/lib/wine/wine64:wine64 strace:strace ;;
-            *) stop "unknown platform \"$platform\"; one of: aot readytorun trimmed arm64 musl windows" ;;
+            *) stop "unknown platform \"$platform\"; one of: aot readytorun trimmed single-file arm64 musl windows" ;;
         esac
     done
     pack

@@ -6,6 +6,7 @@
 precompile() {
     local project=$root/tools/ReadyToRun
     say "precompiling out/coreengine, which takes about a minute"
+    rm -rf "$project/bin/images"
     dotnet publish "$project" -c "$configuration" -o "$project/bin/images" --nologo -v q \
         -p:UseSharedCompilation=false -nodeReuse:false >&2 \
         && cp "$project"/bin/images/{CoreEngine*,System.CommandLine}.dll "$1"
@@ -76,6 +77,7 @@ package_inputs_hash() {
     (cd "$root" && {
         find src native \( -name bin -o -name obj -o -path src/samples \) -prune -o -type f -print
         compgen -G "src/CoreEngine.Cli/bin/$configuration/$framework/runtimes/*/native/libcoreengine_native.so" || true
+        find tools -name 'Pack.*' -o -name ReadyToRun.csproj
         printf '%s\n' Directory.* global.json tools/package/README.md
     } | LC_ALL=C sort | tr '\n' '\0' | xargs -0 sha256sum | sha256sum | cut -d ' ' -f 1)
 }
@@ -104,6 +106,7 @@ pack() {
     lay_out
     version=$(package_version) || stop "the sources could not be read"
     rm -rf "$root/out/packages"
+    say "precompiling and packing, which takes about two minutes"
     (cd "$root" && dotnet msbuild tools/Pack.proj -nologo -v:q -p:Configuration="$configuration" \
         -p:PackageVersion="$version" -p:PackageOutputPath="$root/out/packages")
     ls "$root"/out/packages/*.nupkg

@@ -137,7 +137,7 @@ public class ConsumerTests(Feed feed)
     }
 
     [Fact]
-    public async Task The_native_library_of_the_package_is_found()
+    public async Task The_native_library_and_the_image_of_the_package_are_found()
     {
         string consumer = await BuildAsync(
             "backends",
@@ -151,9 +151,11 @@ public class ConsumerTests(Feed feed)
             };
             await using Engine engine = await Engine.OpenAsync(options);
             Console.WriteLine(engine.Backends);
+            Console.WriteLine(typeof(Engine).Assembly.Location);
             """);
         ChildResult run = await RunAsync(consumer);
         Assert.True(run.ExitCode == 0, $"{run}");
+        Assert.Contains($"runtimes/{Feed.Runtime}/lib/net10.0/CoreEngine.dll", run.Output, StringComparison.Ordinal);
 
         // Where no compiler was present the package holds no library, and the engine says that it does without.
         var packed = PackageFile.Open(feed.PackageOf("CoreEngine.IO")).Names;

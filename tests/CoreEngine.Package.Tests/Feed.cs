@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Reflection;
+using System.Runtime.InteropServices;
 using System.Threading.Tasks;
 using System.Xml.Linq;
 using CoreEngine.Cli.Cluster;
@@ -36,6 +37,10 @@ public sealed class Feed : IDisposable
 
     /// <summary>The product's version with a build number, as <c>./build.sh pack</c> gives it.</summary>
     internal static string Version { get; } = $"{typeof(Feed).Assembly.GetName().Version!.ToString(3)}.31000000";
+
+    /// <summary>The only platform that gets images here. The build has already compiled most of them.</summary>
+    internal static string Runtime { get; } =
+        RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? "linux-arm64" : "linux-x64";
 
     /// <summary>The packages that this tree was built with.</summary>
     internal static string MachineCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES") ?? Path.Combine(
@@ -120,7 +125,7 @@ public sealed class Feed : IDisposable
         ChildResult packed = await Shell.RunAsync(
             [
                 "dotnet", "msbuild", "tools/Pack.proj", "-nologo", $"-p:Configuration={configuration}",
-                $"-p:PackageVersion={Version}", $"-p:PackageOutputPath={Packages}",
+                $"-p:PackageVersion={Version}", $"-p:PackageOutputPath={Packages}", $"-p:ImageRuntimes={Runtime}",
             ],
             SourceTree.Root,
             new Dictionary<string, string> { ["MSBUILDDISABLENODEREUSE"] = "1", ["DOTNET_CLI_UI_LANGUAGE"] = "en" });

@@ -4,7 +4,9 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Reflection.Metadata;
+using System.Reflection.PortableExecutable;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using System.Xml.Linq;
 using Xunit;
@@ -58,6 +60,46 @@ public class PackageContentTests(Feed feed)
 
     [Theory]
     [InlineData("CoreEngine.Model")]
+    [InlineData("CoreEngine.Protocol")]
+    [InlineData("CoreEngine.IO")]
+    [InlineData("CoreEngine")]
+    [InlineData("CoreEngine.Hosting")]
+    [InlineData("CoreEngine.Yjs")]
+    [InlineData("CoreEngine.Recipes")]
+    [InlineData("CoreEngine.Crypto")]
+    public async Task A_package_holds_an_image_of_its_assembly(string project)
+    {
+        await feed.PackAsync();
+        PackageFile package = PackageFile.Open(feed.PackageOf(project));
+        AssertIsImageOf(
+            package.Files[$"lib/net10.0/{project}.dll"],
+            package.Files[$"runtimes/{Feed.Runtime}/lib/net10.0/{project}.dll"]);
+    }
+
+    [Fact]
+    public async Task The_tool_holds_images_and_names_each_for_its_platform()
+    {
+        const string Tool = "tools/net10.0/any/";
+        await feed.PackAsync();
+        PackageFile package = PackageFile.Open(feed.PackageOf("CoreEngine.Cli"));
+        string folder = $"runtimes/{Feed.Runtime}/lib/net10.0/";
+        string[] named =
+        [
+            .. from library in JsonNode.Parse(package.Files[$"{Tool}CoreEngine.Cli.deps.json"])!["targets"]![0]!
+                   .AsObject()
+               from asset in library.Value!["runtimeTargets"]?.AsObject() ?? []
+               where (string?)asset.Value!["assetType"] == "runtime" && (string?)asset.Value["rid"] == Feed.Runtime
+               select Tool + asset.Key,
+        ];
+        Assert.Contains($"{Tool}{folder}CoreEngine.dll", named);
+        Assert.Contains($"{Tool}{folder}CoreEngine.Cli.dll", named);
+        Assert.Equivalent(
+            package.Names.Where(name => name.StartsWith(Tool + folder, StringComparison.Ordinal)), named, strict: true);
+        Assert.All(named, name => AssertIsImageOf(package.Files[Tool + Path.GetFileName(name)], package.Files[name]));
+    }
+
+    [Theory]
+    [InlineData("CoreEngine.Model")]
     [InlineData("CoreEngine.IO")]
     [InlineData("CoreEngine")]
     public async Task Symbols_lie_beside_and_no_path_of_the_building_machine_lies_in_either(string project)
@@ -74,5 +116,17 @@ public class PackageContentTests(Feed feed)
             reader.Documents,
             place => Assert.StartsWith(
                 "/_/", reader.GetString(reader.GetDocument(place).Name), StringComparison.Ordinal));
+    }
+
+    /// <summary>Each compilation has its own module ID, so an image of an earlier build fails.</summary>
+    private static void AssertIsImageOf(byte[] assembly, byte[] image)
+    {
+        using PEReader source = new(new MemoryStream(assembly)), compiled = new(new MemoryStream(image));
+        Assert.Equal(0, source.PEHeaders.CorHeader!.ManagedNativeHeaderDirectory.Size);
+        Assert.NotEqual(0, compiled.PEHeaders.CorHeader!.ManagedNativeHeaderDirectory.Size);
+        Assert.Equal(IdOf(source.GetMetadataReader()), IdOf(compiled.GetMetadataReader()));
+        Assert.Equal(-1, image.AsSpan().IndexOf(Encoding.UTF8.GetBytes(SourceTree.Root)));
+
+        static Guid IdOf(MetadataReader reader) => reader.GetGuid(reader.GetModuleDefinition().Mvid);
     }
 }

@@ -31,6 +31,7 @@ public sealed class PackageVersionTests : IDisposable
     [InlineData("native/ring.c")]
     [InlineData("src/CoreEngine.Cli/Bench/Row.cs")]
     [InlineData("Directory.Packages.props")]
+    [InlineData("tools/ReadyToRun/ReadyToRun.csproj")]
     [InlineData("src/CoreEngine.Cli/bin/Release/net10.0/runtimes/linux-arm64/native/libcoreengine_native.so")]
     public async Task A_changed_input_gets_a_higher_version(string file)
     {

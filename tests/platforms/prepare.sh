@@ -38,6 +38,7 @@ case $platform in
     aot) publish linux-x64 -p:PublishAot=true ;;
     readytorun) publish linux-x64 -p:PublishReadyToRun=true ;;
     trimmed) publish linux-x64 -p:PublishTrimmed=true ;;
+    single-file) publish linux-x64 -p:PublishSingleFile=true ;;
     arm64)
         [ -d "$out/arm64-root" ] || fetch_arm64_libraries
         # The JIT is too slow under emulation.
@@ -53,7 +54,7 @@ case $platform in
             --disable-build-servers -p:NuGetAudit=false -p:RunAnalyzers=false -p:BuildProjectReferences=false
         ;;
     *)
-        echo "unknown platform \"$platform\"; one of: aot readytorun trimmed arm64 musl windows" >&2
+        echo "unknown platform \"$platform\"; one of: aot readytorun trimmed single-file arm64 musl windows" >&2
         exit 2
         ;;
 esac

@@ -136,7 +136,7 @@ case $platform in
         cluster plaintext '+ [A-Za-z_]*, native library'
         cluster tls 'TLS 1.3'
         ;;
-    readytorun | trimmed)
+    readytorun | trimmed | single-file)
         sql
         checks json
         checks get-only

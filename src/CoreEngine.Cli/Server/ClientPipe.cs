@@ -17,8 +17,8 @@ internal sealed class ClientPipe(
     LoopSocket socket, ClientLogin login, TransferPermit permit, MemoryBudget memory, Wakeup wakeup)
 {
     /// <summary>A closing connection discards input until it pauses this long, but no longer than the total.</summary>
-    private const int LingerPauseMs = 100;
-    private const int LingerTotalMs = 2000;
+    internal const int LingerPauseMs = 100;
+    internal const int LingerTotalMs = 2000;
 
     /// <summary>Replies leave in sends of this size, which is that of the largest TLS record.</summary>
     private const int SendBytes = 16 * 1024;
@@ -134,7 +134,9 @@ internal sealed class ClientPipe(
         {
             Receive(mayStart: true);
             long nowMs = Environment.TickCount64;
-            inputMs = _heldBytes > 0 ? nowMs : inputMs;
+
+            // A read gets its input only in the next round, and a round can be longer than the pause.
+            inputMs = HasInput ? nowMs : inputMs;
             if (_isCompleted || nowMs - inputMs >= LingerPauseMs || nowMs - startMs >= LingerTotalMs)
             {
                 break;

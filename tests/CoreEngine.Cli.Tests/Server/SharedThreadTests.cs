@@ -127,6 +127,37 @@ public sealed class SharedThreadTests
         Assert.Equal(("+OK", "1", "+PONG"), (writer.Read(), writer.Read(), writer.Read()));
     }
 
+    /// <summary>Closing with unread input would reset the connection, and discard the replies on their way.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task AClosingConnection_DoesNotTakeASlowRoundForAPauseOfItsClient(bool isPortable)
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync(isPortable: isPortable);
+        using RespWire wire = replica.Connect();
+        Run(wire, "PING > +PONG");
+        long startMs = Environment.TickCount64;
+        bool isOpen = await SendInSlowRoundsAsync();
+
+        // A busy machine may use up the total time, after which closing is right.
+        Assert.True(isOpen || Environment.TickCount64 - startMs >= ClientPipe.LingerTotalMs);
+
+        // The loop's own thread sends, so that there is new input in every round.
+        async Task<bool> SendInSlowRoundsAsync()
+        {
+            await replica.Loop.NextRound();
+            for (int round = 0; round < 8 && replica.State.Connections > 0; round++)
+            {
+                wire.Send("QUIT");
+                _ = SpinWait.SpinUntil(static () => false, ClientPipe.LingerPauseMs + 20);
+                wire.Send("QUIT");
+                await replica.Loop.NextRound();
+            }
+
+            return replica.State.Connections > 0;
+        }
+    }
+
     [Fact]
     public async Task WritesAndReads_AllocateNothingOnTheThread()
     {

@@ -347,17 +347,18 @@ internal sealed class Operator(Site site, Random random)
         if (await Record.ExceptionAsync(() => site.StartOnceAsync(1)) is not { } refusal)
         {
             await site.WipeAsync([1], mayLose: false);
-            await RestoreAsync(null, newest is null ? [] : site.OwedAt(TimeOf(newest)));
+            await RestoreAsync(null, newest is null ? [] : OwedBy(Path.GetFileName(newest)));
             return;
         }
 
         string file = Regex.Match(refusal.Message, @"RestoreFrom (\S*\.backup)").Groups[1].Value;
         site.Require(file is not "", $"the start advises no backup: {refusal}");
         site.Say($"restore {Path.GetFileName(file)}");
-        await RestoreAsync(file, site.OwedAt(TimeOf(file)));
+        await RestoreAsync(file, OwedBy(Path.GetFileName(file)));
 
-        static DateTimeOffset TimeOf(string backup) => DateTimeOffset.ParseExact(
-            Path.GetFileName(backup).Split('-')[0], "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal);
+        int[] OwedBy(string name) => site.OwedAt(
+            int.Parse(name.Split('-')[1][1..], null),
+            DateTimeOffset.ParseExact(name.Split('-')[0], "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal));
     }
 
     internal async Task RestoreAsync(string? file, int[] saved)

@@ -30,7 +30,9 @@ internal sealed class Site : IAsyncDisposable
 
     private readonly ConcurrentDictionary<int, bool> _running = new();
     private readonly ConcurrentQueue<string> _story = new();
-    private readonly ConcurrentQueue<(int Disk, DateTimeOffset At, bool IsUp)> _uptimes = new();
+
+    /// <summary>Each time that a disk entered a network partition. The partition is null while it is down.</summary>
+    private readonly ConcurrentQueue<(int Id, int Disk, DateTimeOffset At, int? Partition)> _places = new();
 
     /// <summary>By replica, when it was last seen to be unready.</summary>
     private readonly ConcurrentDictionary<int, DateTimeOffset> _unready = new();
@@ -105,7 +107,7 @@ internal sealed class Site : IAsyncDisposable
         var machine = new Machine(id, Replicas, Links.AddressPattern, Links.ListenOf(id));
         await Deployment.StartAsync(Configure(machine with { HasNewDisk = Disks[id] != id }));
         _running[id] = true;
-        _uptimes.Enqueue((Disks[id], Ambient.UtcNow, true));
+        _places.Enqueue((id, Disks[id], Ambient.UtcNow, 0));
         if (!IsIdle)
         {
             StartClients(id);
@@ -119,17 +121,28 @@ internal sealed class Site : IAsyncDisposable
         Ending ending = ChooseEnding();
         Say($"{ending} {id}");
         _ = _running.TryRemove(id, out _);
-        _uptimes.Enqueue((Disks[id], Ambient.UtcNow, false));
+        _places.Enqueue((id, Disks[id], Ambient.UtcNow, null));
         await Clients.StopAsync(id);
         await Deployment.EndAsync(id, ending);
     }));
 
-    /// <summary>The writes that a backup of that time must have: the others could not have been passed on.</summary>
-    internal int[] OwedAt(DateTimeOffset time) => Clients.AcknowledgedBefore(
-        time - Lag,
-        [.. _uptimes.Where(it => it.At <= time + Lag).GroupBy(static it => it.Disk)
-            .Where(it => it.Last().IsUp && it.All(change => change.IsUp || change.At < time - Lag))
-            .Select(static it => it.Key)]);
+    internal void SetPartition(int id, int partition)
+    {
+        Links.MachineOf(id).Partition = partition;
+        _places.Enqueue((id, Disks[id], Ambient.UtcNow, partition));
+    }
+
+    /// <summary>The writes that a replica's backup of that time must have: the others could not have reached it.
+    /// </summary>
+    internal int[] OwedAt(int id, DateTimeOffset time)
+    {
+        int? own = _places.Last(it => it.Id == id && it.At <= time + Lag && it.Partition is not null).Partition;
+        return Clients.AcknowledgedBefore(
+            time - Lag,
+            [.. _places.Where(it => it.At <= time + Lag).GroupBy(static it => it.Disk)
+                .Where(it => it.Last().Partition == own && it.All(was => was.Partition == own || was.At < time - Lag))
+                .Select(static it => it.Key)]);
+    }
 
     /// <param name="mayLose">False if the replicas have handed everything over.</param>
     internal async Task WipeAsync(int[] ids, bool mayLose = true)

@@ -89,7 +89,7 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         int[] down = DrawReplicas("Outage", 3);
         await site.KillAsync(down);
         int[] isolated = DrawReplicas("Isolation", 4);
-        Array.ForEach(isolated, id => site.Links.MachineOf(id).Partition = 1);
+        Array.ForEach(isolated, id => site.SetPartition(id, 1));
         bool bursts = _hasBursts && site.Running.Length > 0 && random.Next(3) > 0;
         if (bursts)
         {
@@ -97,7 +97,7 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         }
 
         await Ambient.Delay(bursts || down.Length + isolated.Length > 0 ? random.Next(5_000, 15_000) : 0);
-        Array.ForEach(isolated, id => site.Links.MachineOf(id).Partition = 0);
+        Array.ForEach(isolated, id => site.SetPartition(id, 0));
         await site.StartAsync(down);
         await Ambient.Delay(_hung.Count > 0 ? random.Next(10_000, 30_000) : 0);
     }

@@ -26,6 +26,11 @@ internal static class Bootstrap
     internal static bool IsPending(RaftState state) =>
         state.ConfigEpoch == 0 && state.InitialIncarnations is not null && !state.WaitsToJoin;
 
+    /// <summary>Whether a request comes from an empty replica, while this one waits to bootstrap a restored group.
+    /// </summary>
+    internal static bool LacksBackup(RaftState state, in BootstrapBody request) =>
+        IsPending(state) && PlanDigest(state) >> 33 != 0 && request.Plan >> 33 == 0;
+
     /// <summary>Starts again with other initial members, unless the group is known to have formed.</summary>
     /// <remarks>One that has formed with the earlier members says so when asked, and the new ones must all agree.
     /// </remarks>

@@ -118,8 +118,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         return new(RowsFor(running), running, Now, grid?.Runtime.Configuration, grid is { Status.Leader: not 0 });
     }
 
-    /// <summary>Its replica is gone, or two changes that began out of each other's reach wait for each other.
-    /// </summary>
+    /// <summary>Its replica is gone, or it waits for another change that does not end.</summary>
     private bool IsStuck(ReplicaChange? change)
     {
         bool isBlocked = change?.Status?.Contains(GroupSteps.Busy, StringComparison.Ordinal) == true;

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Linq;
 using System.Net;
@@ -14,6 +15,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ConfigurationMember, int> _uses = [];
+    private readonly ConcurrentDictionary<uint, uint[]> _unrestored = [];
     private volatile ConfigurationMember[] _rows = [];
     private volatile uint[] _voters = [];
 
@@ -84,6 +86,19 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
         return rows.Length > 0;
     }
+
+    /// <summary>A voter has joined since the restore, and so lacks a restored group that has yet to form.</summary>
+    internal void RecordUnrestored(uint group, uint replica)
+    {
+        if (_voters.Contains(replica))
+        {
+            _unrestored[group] = [.. _unrestored.GetValueOrDefault(group, []).Union([replica])];
+        }
+    }
+
+    /// <summary>The voters that can bootstrap a group. The change that adds the others then adds them to it.</summary>
+    internal uint[] WithoutUnrestored(uint group, uint[] voters) =>
+        _unrestored.TryGetValue(group, out uint[]? empty) ? [.. voters.Except(empty)] : voters;
 
     internal EndPoint? AddressOf(uint replica) =>
         _rows.FirstOrDefault(row => row.Replica == replica) is { } row ? Member.Of(row).EndPoint : null;

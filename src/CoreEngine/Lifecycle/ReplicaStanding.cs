@@ -38,6 +38,7 @@ internal sealed class ReplicaStanding
     private volatile string? _exclusion;
     private long _excludedUntilNs;
     private volatile bool _isIncomplete;
+    private volatile Notice? _wait;
 
     internal ReplicaStanding(IEngineHost host)
     {
@@ -93,7 +94,7 @@ internal sealed class ReplicaStanding
 
             if (IsBeingAdded)
             {
-                return new(StandingKind.Joining, Obstacle ?? (_isIncomplete ? Incomplete : Added));
+                return new(StandingKind.Joining, Obstacle ?? DescribeAddition());
             }
 
             if (_host.Roster.HasGroups || _host.ReplicatedGroups().Any(static it => it.Configuration.Epoch != 0))
@@ -160,6 +161,9 @@ internal sealed class ReplicaStanding
             }
         }
     }
+
+    /// <summary>A coordinator has said what keeps it from adding this replica.</summary>
+    internal void RecordWait(string text) => _wait = new(text, Now + (3 * RepeatNs));
 
     /// <summary>Whether groups of the whole cluster have formed here, and all have removed this replica.</summary>
     internal bool HasLeftAllGroups()
@@ -242,6 +246,16 @@ internal sealed class ReplicaStanding
             + $"'{it.Name}'. Keep it running until that has moved to added replicas")
         .FirstOrDefault();
 
+    private string DescribeAddition()
+    {
+        if (_wait is { } wait && Now < wait.UntilNs)
+        {
+            return $"{Added}. {wait.Text}";
+        }
+
+        return _isIncomplete ? Incomplete : Added;
+    }
+
     private string? DescribeWaitForCommand()
     {
         uint self = _options.Replica;
@@ -279,4 +293,6 @@ internal sealed class ReplicaStanding
             : $"{mismatch}. A voter that is down is never retired. Start it with this Replicas, or run 'coreengine "
                 + $"admin remove {string.Join(' ', gone)}', which gives up the changes of documents that only it has";
     }
+
+    private sealed record Notice(string Text, long UntilNs);
 }

@@ -341,7 +341,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
         bool mayBegin = isRequested || roster.WasAdded
             || (!loop.Shard.Options.Join && voters.SequenceEqual(roster.Configured));
-        Bootstrap.Replan(raft.State, voters, int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
+        int level = int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest);
+        Bootstrap.Replan(raft.State, roster.WithoutUnrestored(group.Id, voters), level, mayBegin);
         return true;
     }
 
@@ -358,7 +359,14 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         bool wasWaiting = group.Suffix.Configurations.Latest.Epoch == 0 && core.Status.RemovedAt == 0;
-        bool mayDiffer = FollowRoster(isRequested: (MessageType)header.Type == MessageType.FoundRequest);
+        bool isRequest = (MessageType)header.Type == MessageType.FoundRequest;
+        if (isRequest && core is RaftCore raft && BootstrapBody.TryRead(body, out BootstrapBody request)
+            && Bootstrap.LacksBackup(raft.State, request))
+        {
+            loop.Shard.Roster?.RecordUnrestored(group.Id, header.From);
+        }
+
+        bool mayDiffer = FollowRoster(isRequest);
         ReceiveResult result = PassToCore(header, body);
         if (result == ReceiveResult.Stranger && !mayDiffer && core.Progress.MissingInitialMembers != 0)
         {

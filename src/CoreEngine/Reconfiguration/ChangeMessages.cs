@@ -90,6 +90,9 @@ internal sealed record ChangeRequest(
     /// <inheritdoc cref="ReplicaChange.IsResuming"/>
     public bool IsResuming { get; init; }
 
+    /// <summary>What the coordinator has been waiting for, if that has not changed in many passes.</summary>
+    public string? WaitsFor { get; init; }
+
     /// <summary>The groups that the newcomer's release lacks. It becomes their learner, and nothing waits for more.
     /// </summary>
     public uint[]? Omitted { get; init; }

@@ -7,6 +7,7 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -45,6 +46,9 @@ internal sealed class ChangeRun(
 
     /// <inheritdoc cref="ReplicaChange.IsResuming"/>
     internal bool IsResuming { get; private set; } = plan.IsResumed;
+
+    /// <inheritdoc cref="ChangeRequest.WaitsFor"/>
+    internal string? WaitsFor { get; set; }
 
     /// <summary>Why repeating a forced recovery would not help, or null.</summary>
     internal string? Conflict { get; private set; }
@@ -195,9 +199,17 @@ internal sealed class ChangeRun(
             return ([], "replicas are starting or stopping");
         }
 
-        if ((Conflict = FindCluster() ?? FindLeader() ?? FindRival()) is not null)
+        RecoveryView[] views = [.. _surveys.Values.SelectMany(static it => it.Recoveries ?? [])];
+        if ((Conflict = RecoveryConflicts.Find(host, views)) is not null)
         {
             return ([], Conflict);
+        }
+
+        // Replicas that have just returned need a moment to connect, and must not pass for lost.
+        if (host.Loop.Shard.FreshNow() - _startedNs < ShardContext.Nanoseconds(LoneStart.DefaultWait(host.Options))
+            && views.Any(static it => it.IsSurvivor))
+        {
+            return ([], "listening for the other replicas");
         }
 
         ChangeReply[] replies = await RequestAsync(ChangeStage.Force).ConfigureAwait(false);
@@ -229,27 +241,6 @@ internal sealed class ChangeRun(
 
         return new ServingCheck(plan, surveys).FindLastServing(group);
     }
-
-    /// <summary>Members answer no survey of a directory that is outside, so they would pass for lost.</summary>
-    private string? FindCluster() => host.Loop.Peers.Seen
-        .Where(id => host.Standing.IsExcluded && host.Loop.PeerMonitor!.StatusOf(id).IsReachable)
-        .Select(id => $"replica {_self} is not a member, and replica {id} runs. Recover a member, or stop all others")
-        .FirstOrDefault();
-
-    private string? FindLeader() => _surveys.Values.SelectMany(static it => it.Recoveries ?? [])
-        .Where(static it => it.Leader != 0)
-        .Select(static it => $"replica {it.Leader} leads group '{it.Name}' and commits. Replace or remove the replicas "
-            + "that are lost instead. If another group has no leader, stop all replicas but one, and recover that")
-        .FirstOrDefault();
-
-    /// <summary>Replicas with different configurations could each recover a group, which would split it.</summary>
-    private string? FindRival() =>
-        (from views in _surveys.Values.SelectMany(static it => it.Recoveries ?? []).GroupBy(static it => it.Group)
-         from one in views.Where(static it => it.IsSurvivor)
-         from other in views
-         where other.Epoch > one.Epoch || (other.Epoch == one.Epoch && other.IsSurvivor && other != one)
-         select $"replica {other.Replica} has later members of group '{one.Name}' than replica {one.Replica}. Recover "
-             + $"at replica {other.Replica}, or stop the one that is to be given up").FirstOrDefault();
 
     /// <summary>Prefers the longest message, because a leader adds details that only it knows.</summary>
     private static string? ObstacleIn(ChangeReply[] all) =>
@@ -474,6 +465,7 @@ internal sealed class ChangeRun(
             Slow = _slow,
             HasBegun = HasBegun,
             IsResuming = IsResuming,
+            WaitsFor = WaitsFor,
             Healed = Healed,
             Omitted = [.. _omitted.Keys],
             HealsInPlace = members.All(static it => it.Incarnation != 0),

@@ -1,8 +1,10 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Context;
 using CoreEngine.Documents;
 using CoreEngine.Lifecycle;
+using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -54,6 +56,14 @@ internal static class ClosedState
 
         ulong IncarnationOf(uint replica) => request.Incarnations?.GetValueOrDefault(replica) ?? 0;
     }
+
+    /// <summary>A restored group forms among the restored replicas first, and only then takes a newcomer.</summary>
+    /// <param name="others">The open groups that did not list this replica a moment ago.</param>
+    internal static IEnumerable<string> FindUnformed(IEnumerable<Group> others) =>
+        from it in others
+        where Roster.Spans(it.Runtime.Options) && it.Members.Epoch <= Configuration.FirstEpoch
+            && it.Frontiers.Committed > 0
+        select $"'{it.Name}' was restored, and has yet to form. Open it on every replica, or delete it";
 
     /// <summary>Names a closed group that a forced recovery has left without a quorum, or returns null.</summary>
     internal static string? FindUnrecovered(ChangeReply[] replies, IEnumerable<ChangeReply> surveys) => replies

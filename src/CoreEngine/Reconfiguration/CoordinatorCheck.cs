@@ -49,15 +49,15 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
     }
 
     /// <summary>A change that is still checking waits for one that has begun, and must not hold that up in turn. Of two
-    /// that resume, the lower coordinator's goes first.</summary>
+    /// that resume, or that began out of each other's reach, the lower coordinator's goes first.</summary>
     private bool Overtakes(ReplicaChange own)
     {
-        if (!request.HasBegun)
+        if (!request.HasBegun || !own.HasBegun)
         {
-            return false;
+            return request.HasBegun;
         }
 
-        return own.IsResuming ? !request.IsResuming || caller < _self : !own.HasBegun;
+        return own.IsResuming == request.IsResuming ? caller < _self : own.IsResuming;
     }
 
     private string? FindOtherCluster(Group[] groups)

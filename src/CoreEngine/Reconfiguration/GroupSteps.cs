@@ -42,6 +42,11 @@ internal sealed class GroupSteps(
     {
         if (request.Stage == ChangeStage.Survey)
         {
+            if (request.WaitsFor is { } obstacle && _plan.Adds(_self))
+            {
+                host.Standing.RecordWait($"The change on replica {caller} waits: {obstacle}");
+            }
+
             return await SurveyAsync().ConfigureAwait(false);
         }
 
@@ -83,6 +88,8 @@ internal sealed class GroupSteps(
         };
     }
 
+    private static uint IdOf(Group group) => group.Number;
+
     private Group[] OwnGroups() => [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
         && group.Runtime.Context.IsListed)];
 
@@ -119,6 +126,10 @@ internal sealed class GroupSteps(
 
             // The coordinator reports the longest obstacle, and at first the leaders know more.
             left = groups is [] && lacks is not [] ? [$"replica {_self} is empty"] : [.. left, .. lacks];
+        }
+        else if (request.Stage == ChangeStage.Add && _plan.Add is not [] && !_plan.Retires(_self))
+        {
+            left = [.. left, .. ClosedState.FindUnformed(GroupsOf(host).ExceptBy(groups.Select(IdOf), IdOf))];
         }
 
         return new(left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault(), [], []);

@@ -197,7 +197,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         {
             string? left = await PassAsync(running, run).ConfigureAwait(false);
             Outcome? outcome = run.OutcomeAfter(left);
-            line = new(outcome == Outcome.Refused ? $"Nothing was changed: {left}." : left ?? run.Summary, outcome);
+            string text = outcome == Outcome.Refused ? $"Nothing was changed: {left!.TrimEnd('.')}." : left!;
+            line = new(left is null ? run.Summary : text, outcome);
             if (outcome is not null)
             {
                 break;
@@ -208,6 +209,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
                 unchanged = 0;
             }
 
+            run.WaitsFor = unchanged < QuickPasses ? null : left;
             await Ambient.Delay(unchanged < QuickPasses ? Pause : 4 * Pause, running.Stop.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

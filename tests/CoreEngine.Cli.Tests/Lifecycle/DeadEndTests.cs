@@ -1,0 +1,103 @@
+using System.Linq;
+using System.Text.RegularExpressions;
+using System.Threading.Tasks;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+
+namespace CoreEngine.Cli.Tests.Lifecycle;
+
+/// <summary>Goal: a change of machines that has to wait says why, and ends once that is remedied. Method: put the
+/// obstacle in its way, and do what health says.</summary>
+[Trait("Category", "Slow")]
+public sealed class DeadEndTests
+{
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_restored_group_that_opens_only_after_a_change_of_machines_keeps_its_data(bool grows)
+    {
+        var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
+        await using var site = new Site(hosts);
+        var staff = new Operator(site, new(1));
+        await staff.FormAsync();
+        (string file, int[] saved) = ($"{hosts.DirectoryOf(1)}.backup", site.Clients.Acknowledged);
+        await hosts.BackUpAsync(1, file);
+        await site.WipeAsync(site.Running);
+        await hosts.SetTenantAsync(isOpen: false);
+        await staff.RestoreAsync(file, saved);
+        await site.ReachAsync(HealthStatus.Degraded);
+
+        int newcomer = site.Replicas = grows ? 4 : 3;
+        await site.WipeAsync(grows ? [] : [newcomer]);
+        await site.StartAsync(newcomer);
+        await site.UntilUnreadyAsync(newcomer, "'tenant' cannot heal");
+        await hosts.SetTenantAsync(isOpen: true);
+
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.WriteAsync(newcomer, Parts.Tenant);
+        await site.AuditWritesAsync();
+    }
+
+    [SimulatedFact]
+    public async Task A_newcomer_with_listed_peers_says_what_its_change_waits_for()
+    {
+        var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
+        await using var site = new Site(hosts) { Configure = static it => it with { IsListed = true } };
+        await new Operator(site, new(1)).FormAsync();
+        await hosts.SetTenantAsync(isOpen: false);
+        await site.WipeAsync([3]);
+        await site.StartAsync(3);
+
+        Task<bool> replaced = site.AdminAsync(1, "replace", "3", "3", $"{site.Links.AddressOf(3)}");
+        await site.UntilUnreadyAsync(3, "on replica 1 waits: 'tenant' cannot heal");
+        await hosts.SetTenantAsync(isOpen: true);
+
+        Assert.True(await replaced);
+        await site.AuditAsync();
+    }
+
+    [SimulatedFact]
+    public async Task A_forced_recovery_notices_the_replicas_that_have_just_returned()
+    {
+        await using var site = new Site(new HostedDeployment(Parts.Group));
+        await new Operator(site, new(1)).FormAsync();
+        await site.KillAsync(2, 3);
+        await Ambient.Delay(10_000);
+
+        Task<bool> forced = site.AdminAsync(1, "force-recover", "accept-data-loss");
+        await Ambient.Delay(500);
+        await site.StartAsync(2, 3);
+
+        Assert.False(await forced);
+        await site.AuditAsync();
+    }
+
+    [SimulatedFact]
+    public async Task Two_changes_that_began_out_of_each_others_reach_run_one_after_the_other()
+    {
+        var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
+        await using var site = new Site(hosts) { Configure = static it => it with { IsListed = true } };
+        await new Operator(site, new(1)).FormAsync(5);
+        await hosts.SetTenantAsync(isOpen: false);
+        await site.WipeAsync([5]);
+        await site.StartAsync(5);
+        string address = $"{site.Links.AddressOf(5)}";
+
+        // The closed group keeps both pending.
+        Task<bool> first = site.AdminAsync(1, "replace", "5", "5", address);
+        await site.UntilUnreadyAsync(5, "'tenant' cannot heal");
+        site.SetPartition(1, 1);
+        await Ambient.Delay(3000);
+        Task<bool> second = site.AdminAsync(2, "add", "5", address);
+        await UntilAsync(() => hosts.Get<Engine>(2).PendingReplicaChange is { HasBegun: true });
+        site.SetPartition(1, 0);
+        await UntilAsync(() => Regex.IsMatch($"{hosts.Get<Engine>(2).PendingReplicaChange?.Status}", "another change"));
+        await hosts.SetTenantAsync(isOpen: true);
+
+        await site.UntilAsync(() => Task.FromResult(
+            site.Running.Select(id => hosts.Get<Engine>(id).PendingReplicaChange?.Status).OfType<string>()
+                .FirstOrDefault()));
+        _ = await Task.WhenAll(first, second);
+        await site.AuditAsync();
+    }
+}

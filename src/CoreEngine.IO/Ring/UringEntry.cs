@@ -60,6 +60,9 @@ internal struct UringEntry
     /// <summary>POLLIN.</summary>
     internal const uint PollIn = 1;
 
+    /// <summary>IORING_POLL_ADD_MULTI, in <see cref="Length"/>: one entry, many completions.</summary>
+    internal const uint PollMany = 1;
+
     [FieldOffset(0)]
     internal UringOp Op;
 

@@ -277,6 +277,7 @@ internal sealed class UringIoRing : IIoRing
     }
 
     /// <summary>Polls the eventfd, so that a wake-up arrives as a completion.</summary>
+    /// <remarks>Each write to it is an edge, so it need not be read until the kernel ends the poll.</remarks>
     private void ArmWake(UringQueues queues)
     {
         if (_isArmed)
@@ -290,6 +291,7 @@ internal sealed class UringIoRing : IIoRing
             Op = UringOp.PollAdd,
             File = _wake,
             OpFlags = UringEntry.PollIn,
+            Length = UringEntry.PollMany,
             UserData = WakeMark,
         };
         Push(queues, in entry);
@@ -316,8 +318,8 @@ internal sealed class UringIoRing : IIoRing
         {
             if (userData == WakeMark)
             {
-                _isArmed = false;
-                _ = NativeMethods.EventClear(_wake);
+                _isArmed = (flags & UringEntry.HasMore) != 0;
+                _ = _isArmed ? 0 : NativeMethods.EventClear(_wake);
             }
             else if (UringNetwork.Owns(userData))
             {

@@ -13,6 +13,10 @@ namespace CoreEngine.IO.Transport;
 /// <param name="seed">Seeds the backoff jitter.</param>
 internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int generation, ulong seed)
 {
+    /// <summary>A machine that refuses connections runs, so its replica is probably starting. For this long, the
+    /// backoff is at most a tenth of the usual limit, because that replica cannot serve until it is dialed.</summary>
+    private static readonly TimeSpan StartTime = TimeSpan.FromSeconds(10);
+
     private readonly Prng _random = new(seed);
     private TimeSpan _pause = state.Options.BackoffMin;
     private HelloRefusal _lastRefusal;
@@ -22,6 +26,9 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
     /// <summary>When the current series of failed attempts began, or 0.</summary>
     private long _failingSince;
+
+    /// <summary>When the current series of attempts that found the port closed began, or 0.</summary>
+    private long _closedSince;
     private (LogEvent Kind, string? LookupProblem) _logged;
 
     internal TransportState State => state;
@@ -51,6 +58,11 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
         // Only a lasting connection resets the backoff, or a peer that accepts and drops would be hammered.
         TimeSpan pause = wasLong && wasConnected ? options.BackoffMin : _pause;
+        if (_closedSince != 0 && Ambient.Time.GetElapsedTime(_closedSince) < StartTime)
+        {
+            pause = new(long.Min(pause.Ticks, long.Max(options.BackoffMin.Ticks, options.BackoffMax.Ticks / 10)));
+        }
+
         _pause = TimeSpan.FromTicks(long.Min(2 * pause.Ticks, options.BackoffMax.Ticks));
 
         // An attempt that timed out has waited long enough already.
@@ -95,13 +107,15 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             return false;
         }
 
-        (_failingSince, _logged) = (0, default);
+        (_failingSince, _closedSince, _logged) = (0, 0, default);
         (_lastRefusal, _refusedSince) = (HelloRefusal.None, 0);
         return true;
     }
 
     internal void Failed(Exception error)
     {
+        bool isClosed = error is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+        _closedSince = !isClosed ? 0 : _closedSince == 0 ? Ambient.Time.GetTimestamp() : _closedSince;
         _refusedSince = 0;
         Interlocked.Increment(ref state.Counters.DialsFailed);
         if (error is SocketException or ObjectDisposedException)
@@ -152,7 +166,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         IPEndPoint[] addresses = PeerResolver.Resolve(state, link.Peer.Address, out string problem);
         if (addresses.Length == 0)
         {
-            _refusedSince = 0;
+            (_refusedSince, _closedSince) = (0, 0);
             Interlocked.Increment(ref state.Counters.DialsFailed);
             LogUnreachable(problem, isLookup: true);
         }

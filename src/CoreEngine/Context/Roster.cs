@@ -48,6 +48,10 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// <summary>This replica was empty, and has heard of a cluster that formed without it.</summary>
     internal bool WasExcluded { get; set; }
 
+    /// <summary>The replicas of which a data directory has left group 0, the documents' control group, since startup.
+    /// The reader removes those that it has dealt with.</summary>
+    internal ConcurrentDictionary<uint, bool> Departed { get; } = new();
+
     internal bool HasGroups => stored.Length + _rows.Length > 0;
 
     /// <summary>The initial members of a new group. Until an older group is open, they are all replicas that might be
@@ -123,6 +127,10 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
             foreach (ConfigurationMember row in before.Members)
             {
                 hasChanged |= --_uses[row] == 0 && _uses.Remove(row);
+                if (group.Group == 0 && after.Epoch != 0 && after.Find(row.Replica)?.Incarnation != row.Incarnation)
+                {
+                    Departed[row.Replica] = true;
+                }
             }
 
             if (hasChanged && _uses.Count > 0)

@@ -7,6 +7,7 @@ using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Recovery;
 
 namespace CoreEngine.Documents;
@@ -74,6 +75,12 @@ internal sealed class DocumentOpenings
             }
         }
     }
+
+    /// <summary>The control group's members, or null while their last change is not applied here.</summary>
+    internal Configuration? AppliedMembers => _control is { IsCompletedSuccessfully: true, Result.Group: var control }
+        && control.Runtime.Configuration is { Epoch: > 0 } members && control.Frontiers.Applied >= members.Epoch
+        ? members
+        : null;
 
     internal bool IsStored(uint id) => _placement.Contains(id);
 
@@ -153,9 +160,21 @@ internal sealed class DocumentOpenings
 
     /// <summary>Whether a replica's removal is applied here, so that <see cref="NameOf"/> knows all that it stored.
     /// </summary>
-    internal bool HasLeft(uint replica) => _control is { IsCompletedSuccessfully: true, Result.Group: var control }
-        && control.Runtime.Configuration is { Epoch: > 0 } members && members.Find(replica) is null
-        && control.Frontiers.Applied >= members.Epoch;
+    internal bool HasLeft(uint replica) => AppliedMembers is { } members && members.Find(replica) is null;
+
+    /// <summary>Waits until the control group has applied here what it has committed. False if it cannot.</summary>
+    internal async Task<bool> CatchUpAsync(CancellationToken timeout)
+    {
+        try
+        {
+            ControlGroup control = await ControlAsync(timeout).ConfigureAwait(false);
+            return (await control.Group.ReadAsync(Read.Linearizable, timeout).ConfigureAwait(false)).IsGranted;
+        }
+        catch (Exception error) when (error is OperationCanceledException or EngineOpenException)
+        {
+            return false;
+        }
+    }
 
     /// <summary>The opening of a numbered document, or null if it is closed.</summary>
     internal DocumentOpening? Find(uint id)

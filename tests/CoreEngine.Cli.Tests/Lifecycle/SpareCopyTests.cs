@@ -222,6 +222,33 @@ public sealed class SpareCopyTests
         await ReplaceHolderAsync(site, 1);
     }
 
+    [SimulatedTheory]
+    [InlineData(5, 1, 1)]
+    public async Task A_closed_document_is_copied_again_when_its_other_holder_was_replaced_during_an_outage(
+        int replaced, int down, int values)
+    {
+        await using var site = new Site(new HostedDeployment(Parts.Document)) { Replicas = 5, IsIdle = true };
+        await site.StartAsync(site.Wanted);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Document notes = await OpenAsync(site, 5);
+        await FillAsync(notes, values);
+        await site.ReachAsync(HealthStatus.Healthy);
+        await notes.CloseAsync();
+        await Ambient.Delay(3000);
+        await site.KillAsync(down);
+        await site.WipeAsync([replaced]);
+        await site.StartAsync(replaced);
+        await site.ReachAsync(HealthStatus.Degraded);
+
+        VirtualEnvironment.Current.Network.BytesPerSecond = 1_000_000;
+        await site.StartAsync(down);
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.WipeAsync([down]);
+        await site.StartAsync(down);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Assert.Equal(["last"], (await (await OpenAsync(site, down)).Set("words").ReadAsync()).Value!);
+    }
+
     internal static void ExhaustMemory(Engine engine) =>
         engine.Host.Options.Budget!.Forecast(engine.Host.Options.Budget.Bytes);
 

@@ -38,6 +38,9 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     /// <summary>When nothing was last left to do.</summary>
     private long _coveredNs = long.MinValue;
 
+    /// <summary>When a probe last passed that had peers, and knew the current members.</summary>
+    private long _passedNs = long.MinValue;
+
     /// <summary>A host declares what all replicas open, so the rest needs a keeper at once. Other applications get a
     /// pause in which to open a document on their peers.</summary>
     internal bool IsEager { get; set; }
@@ -45,6 +48,11 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     private long Now => host.Loop.Shard.FreshNow();
 
     private DocumentTurns Turns => host.Loop.Service<DocumentTurns>();
+
+    /// <summary>A replica has left or lost its disk, and <see cref="RecheckAsync"/> has yet to deal with that.
+    /// </summary>
+    private bool HasDepartures => (!host.Roster.Departed.IsEmpty && documents.AppliedMembers is not null)
+        || (!Turns.Holders.IsEmpty && Turns.Holders.Ids.Any(documents.HasLeft));
 
     internal static SpareCopies Start(IEngineHost host, DocumentOpenings documents)
     {
@@ -82,6 +90,9 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     /// <returns>Why this replica must be unready, or null.</returns>
     internal async Task<string?> FindLackAsync(uint[] peers, CancellationToken timeout)
     {
+        // The other holder of a closed document may have been replaced while this replica was away.
+        bool knowsMembers = Turns.Holders.IsEmpty || !HasReturnedSince(Volatile.Read(ref _passedNs), peers)
+            || await documents.CatchUpAsync(timeout).ConfigureAwait(false);
         Task round;
         lock (_gate)
         {
@@ -97,11 +108,22 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
         await round.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // Only a start or an outage makes the holder unready. Steady use could otherwise do so to all replicas.
-        return !round.IsCompleted && peers is not []
-            && peers.All(peer => host.Loop.PeerMonitor!.ReachOf(peer).SinceNs > Volatile.Read(ref _coveredNs))
-            ? "this replica is copying documents to a peer, because no other replica may have their latest changes"
-            : null;
+        if (!round.IsCompleted && HasReturnedSince(Volatile.Read(ref _coveredNs), peers))
+        {
+            return "this replica is copying documents to a peer, because no other replica may have their latest "
+                + "changes";
+        }
+
+        if (knowsMembers && peers is not [])
+        {
+            Volatile.Write(ref _passedNs, Now);
+        }
+
+        return null;
     }
+
+    private bool HasReturnedSince(long timeNs, uint[] peers) =>
+        peers is not [] && peers.All(peer => host.Loop.PeerMonitor!.ReachOf(peer).SinceNs > timeNs);
 
     private void Check()
     {
@@ -113,7 +135,7 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
             }
 
             (long links, ulong progress) = Observe();
-            if (links != _seen.Links || (!Turns.Holders.IsEmpty && Turns.Holders.Ids.Any(documents.HasLeft)))
+            if (links != _seen.Links || HasDepartures)
             {
                 Schedule();
             }
@@ -215,13 +237,23 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
         return isSettled && closed is [];
     }
 
-    /// <summary>Counts the documents as only copies again, if a replica has left that may have held the other.
+    /// <summary>Counts the documents as only copies again, if a data directory has left that may have held the other.
     /// </summary>
+    /// <remarks>Healing is not enough, because it goes on without the members that are down.</remarks>
     private async Task RecheckAsync()
     {
-        if (Array.FindAll(Turns.Holders.Ids, documents.HasLeft) is not [_, ..] gone)
+        uint[] departed = documents.AppliedMembers is null ? [] : [.. host.Roster.Departed.Keys];
+        Array.ForEach(departed, replica => host.Roster.Departed.TryRemove(replica, out _));
+        uint[] gone = Array.FindAll(Turns.Holders.Ids, it => departed.Contains(it) || documents.HasLeft(it));
+        if (gone is [])
         {
             return;
+        }
+
+        lock (_gate)
+        {
+            // A replica that has just returned may have finished a round before it knew.
+            _coveredNs = long.Min(_coveredNs, Volatile.Read(ref _passedNs));
         }
 
         DocumentOpening[] open = documents.All;

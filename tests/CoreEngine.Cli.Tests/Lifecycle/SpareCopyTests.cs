@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -247,6 +248,34 @@ public sealed class SpareCopyTests
         await site.StartAsync(down);
         await site.ReachAsync(HealthStatus.Healthy);
         Assert.Equal(["last"], (await (await OpenAsync(site, down)).Set("words").ReadAsync()).Value!);
+    }
+
+    [SimulatedFact]
+    public async Task Another_peer_takes_over_from_a_keeper_whose_disk_is_full()
+    {
+        await using var site = new Site(new HostedDeployment(Parts.Document)) { IsIdle = true };
+        await site.StartAsync(site.Wanted);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Document notes = await OpenAsync(site, 3);
+        await ExhaustDiskAsync(1);
+        Assert.Equal(Outcome.Acknowledged, (await notes.Set("words").AddAsync("last", copies: 2)).Outcome);
+
+        // Without a peer that has space, one unready replica still protects the holder's disk.
+        await ExhaustDiskAsync(2);
+        _ = await notes.Set("words").AddAsync("more");
+        await Ambient.Delay(5000);
+        await site.UntilUnreadyAsync(2, "notes: this replica lacks");
+
+        async Task ExhaustDiskAsync(int id)
+        {
+            VirtualEnvironment.Current.VolumeAt(site.Deployment.DirectoryOf(id)).FreeBytes = 0;
+            await UntilAsync(async () =>
+            {
+                await FillAsync(notes, 1);
+                return EngineOf(site, id).Host.Loop.Shard.IsLogFull;
+            });
+            await Ambient.Delay(5000);
+        }
     }
 
     internal static void ExhaustMemory(Engine engine) =>

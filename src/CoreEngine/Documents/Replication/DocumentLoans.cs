@@ -14,6 +14,9 @@ namespace CoreEngine.Documents;
 internal enum LoanState : byte
 {
     Refused,
+
+    /// <summary>It is open, but the disk is full. That keeper is unready once it lacks a change.</summary>
+    Full,
     Absent,
     Stored,
     Replicating,
@@ -136,6 +139,7 @@ internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents
     private LoanState StateOf(uint id) => documents.Find(id) switch
     {
         { } it when HasFailed(it) => LoanState.Refused,
+        { Replication.Log.IsClosing: false, Closing: null } when host.Loop.Shard.IsLogFull => LoanState.Full,
         { Replication.Log.IsClosing: false, Closing: null } it =>
             it.IsBorrowed ? LoanState.Replicating : LoanState.InUse,
         _ when host.Options.Budget?.Problem is not null || host.Loop.Shard.IsLogFull

@@ -61,6 +61,7 @@ internal static class DocumentSteps
                 .Union(LogsOf(host).Select(static log => log.Id)).Except(finished).Where(id => !spares.Contains(id))
                 .Except(LogsOf(host).Where(static log => log.Fault is not null).Select(static log => log.Id)),
         ];
+        openings.Spares?.HandOver(heirs, left);
         return left is [] ? null
             : $"replica {self} is handing document {left[0]} over to [{string.Join(", ", heirs)}]. It must be open on "
                 + $"these replicas. To give up the changes that only replica {self} has, stop it";

@@ -278,6 +278,25 @@ public sealed class SpareCopyTests
         }
     }
 
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_holder_is_retired_although_the_application_has_not_opened_its_document_on_all(bool moves)
+    {
+        await using Site site = await FormAsync();
+        Document notes = await OpenAsync(site, 3);
+        _ = await notes.Set("words").AddAsync("last");
+        await site.ReachAsync(HealthStatus.Healthy);
+        await (moves ? Task.WhenAll(notes.CloseAsync(), OpenAsync(site, 1)) : Task.CompletedTask);
+
+        Assert.True(await site.AdminAsync(2, "remove", "3"));
+        await site.WipeAsync([3]);
+        await site.KillAsync(1);
+        await Ambient.Delay(35_000);
+        Assert.Null(EngineOf(site, 2).Host.Documents.Find(9));
+        Assert.Equal(["last"], (await (await OpenAsync(site, 2)).Set("words").ReadAsync()).Value!);
+    }
+
     internal static void ExhaustMemory(Engine engine) =>
         engine.Host.Options.Budget!.Forecast(engine.Host.Options.Budget.Bytes);
 

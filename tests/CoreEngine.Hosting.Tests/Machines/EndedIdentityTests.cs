@@ -46,6 +46,9 @@ public sealed class EndedIdentityTests
         await using var cluster = new HostCluster(2, static _ => { });
         await cluster.StartAllAsync();
         Document[] documents = await Task.WhenAll(OpenAsync(1), OpenAsync(2));
+
+        // Without memory the heir does not open the document by itself, so the handover waits.
+        _ = cluster.Engine(1).Host.Options.Budget!.Forecast(cluster.Engine(1).Host.Options.Budget!.Bytes);
         await documents[0].CloseAsync();
         Assert.Equal(Outcome.Acknowledged, (await documents[1].Counter("n").AddAsync(7)).Outcome);
 

@@ -29,6 +29,10 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     private Dictionary<uint, Keeper> _keepers = [];
     private DocumentOpening[] _open = [];
     private uint[] _peers = [];
+
+    /// <summary>While this replica is being retired: the replicas that stay, and the documents that they must open.
+    /// </summary>
+    private (uint[] Heirs, uint[] Ids) _handover = ([], []);
     private Task? _round;
     private (long Links, ulong Progress) _seen;
     private ((uint Id, byte Progress) Seen, long AtNs) _advanced;
@@ -73,6 +77,23 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
         {
             (_dueNs, _retryNs) = (long.Min(_dueNs, Now + (IsEager ? 0 : PauseNs)), 0);
             StartIfDue();
+        }
+    }
+
+    /// <summary>Has all heirs keep these documents open, because a retirement needs more than one keeper.</summary>
+    internal void HandOver(uint[] heirs, IEnumerable<uint> ids)
+    {
+        uint[] onDemand = [.. ids.Except(host.ListDeclared().Keys).Where(id => documents.NameOf(id) is not null)];
+        if (onDemand is [])
+        {
+            return;
+        }
+
+        Array.ForEach(host.Options.Budget?.Problem is null ? onDemand : [], id => documents.TryBorrow(id));
+        lock (_gate)
+        {
+            _handover = (heirs, [.. _handover.Ids.Union(onDemand)]);
+            Schedule();
         }
     }
 
@@ -206,15 +227,17 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     /// <returns>True if nothing is left to wait for.</returns>
     private async Task<bool> StepAsync()
     {
+        (uint[] Heirs, uint[] Ids) handover;
         lock (_gate)
         {
             _dueNs = long.MaxValue;
+            handover = _handover = host.Standing.Fence.IsRaised ? _handover : ([], []);
         }
 
         await RecheckAsync().ConfigureAwait(false);
         uint[] marked = [.. Turns.OnlyCopies.Ids.Where(documents.IsStored).Except(host.ListDeclared().Keys)];
         _open = [.. marked.Select(documents.Find).OfType<DocumentOpening>().Where(static it => !it.IsBorrowed)];
-        _peers = marked is [] && _keepers.Count == 0
+        _peers = marked is [] && handover.Ids is [] && _keepers.Count == 0
             ? []
             : [.. host.Members.Select(static it => it.Replica).Where(peer => peer != _self).Order()];
         _seen = Observe();
@@ -226,8 +249,8 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
             .. marked.Except(open).Except(_tried).Where(id => documents.Find(id) is not { IsConfirmed: true })
                 .OrderByDescending(_keepers.ContainsKey).Take(1),
         ];
-        bool isSettled = await ChooseKeepersAsync([.. closed.Concat(open).Take(DocumentLoans.DocumentsMax)])
-            .ConfigureAwait(false);
+        uint[] listed = [.. closed.Concat(open).Union(handover.Ids).Take(DocumentLoans.DocumentsMax)];
+        bool isSettled = await ChooseKeepersAsync(listed, handover.Heirs, [.. handover.Ids]).ConfigureAwait(false);
         foreach (DocumentOpening opening in _open.Where(it => !_keepers.GetValueOrDefault(it.Identity.Id).IsAwaited))
         {
             _ = opening.Placed.TrySetResult();
@@ -270,12 +293,14 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
 
     /// <summary>Sends the last choice to the peers, and chooses again from their replies.</summary>
     /// <returns>True if the choice stands, and its keepers replicate.</returns>
-    private async Task<bool> ChooseKeepersAsync(uint[] ids)
+    private async Task<bool> ChooseKeepersAsync(uint[] ids, uint[] heirs, HashSet<uint> handed)
     {
         Dictionary<uint, Keeper> sent = _keepers;
         uint[] up = Array.FindAll(_peers, peer => host.Loop.PeerMonitor!.ReachOf(peer).IsUp);
-        Keeper[][] replies = await Task.WhenAll(up.Select(
-            peer => loans.RequestAsync(peer, ids, id => sent.GetValueOrDefault(id).Lender == peer)))
+        Keeper[][] replies = await Task.WhenAll(up.Select(peer => loans.RequestAsync(
+            peer,
+            ids,
+            id => sent.GetValueOrDefault(id).Lender == peer || (heirs.Contains(peer) && handed.Contains(id)))))
             .ConfigureAwait(false);
         _keepers = ids.Index().ToDictionary(static it => it.Item, it => Choose(
             sent.GetValueOrDefault(it.Item), replies.Select(reply => reply[it.Index])));

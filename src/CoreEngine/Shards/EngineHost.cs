@@ -243,10 +243,17 @@ internal sealed class EngineHost : IEngineHost
     public int? CountMoves() => _placement.CountMoves();
 
     /// <summary>Any thread: closes or deletes a group.</summary>
-    internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
-        _placement.Contains(id)
-            ? _shards[_placement.Assign(id, null)].RemoveGroupAsync(id, deletes, cancellationToken)
-            : Task.FromException(GroupCatalog.NotFound(id));
+    internal async Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken)
+    {
+        EngineShard shard =
+            _placement.Contains(id) ? _shards[_placement.Assign(id, null)] : throw GroupCatalog.NotFound(id);
+        await shard.RemoveGroupAsync(id, deletes, cancellationToken).ConfigureAwait(false);
+        if (deletes)
+        {
+            // It may be a dropped document, which needs no spare copy any longer.
+            shard.Loop.Service<DocumentTurns>().OnlyCopies.Remove(id);
+        }
+    }
 
     /// <summary>Any thread.</summary>
     internal ValueTask<Document> OpenDocumentAsync(

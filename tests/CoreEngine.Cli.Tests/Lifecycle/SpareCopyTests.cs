@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Hosting;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -295,6 +296,25 @@ public sealed class SpareCopyTests
         await Ambient.Delay(35_000);
         Assert.Null(EngineOf(site, 2).Host.Documents.Find(9));
         Assert.Equal(["last"], (await (await OpenAsync(site, 2)).Set("words").ReadAsync()).Value!);
+    }
+
+    [SimulatedFact]
+    public async Task A_deleted_document_does_not_return_as_a_spare_copy()
+    {
+        var hosts = new HostedDeployment(Parts.Named | Parts.Group) { Extend = static it => it.AddDocument("old") };
+        await using var site = new Site(hosts) { IsIdle = true };
+        await new Operator(site, new(1)).FormAsync();
+        uint number = (await hosts.Get<HostedDocument>(1).GetAsync()).Number;
+        (hosts.Extend, hosts.Hosts.Settings["Delete:0"]) = (null, "old");
+        await site.KillAsync(site.Running);
+        await site.StartAsync(site.Wanted);
+        await site.ReachAsync(HealthStatus.Healthy);
+
+        await site.WipeAsync([1]);
+        await site.StartAsync(1);
+        await site.ReachAsync(HealthStatus.Healthy);
+        await Ambient.Delay(40_000);
+        Assert.False(EngineOf(site, 1).Host.Documents.IsStored(number));
     }
 
     internal static void ExhaustMemory(Engine engine) =>

@@ -11,6 +11,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -128,7 +129,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     {
         ChangeRun run = CreateRun(new([], [], [], [], []), cancellationToken);
         HashSet<uint> recovered = [];
-        for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(StallTimeout); !IsHotStuff;)
+        long end = MonotonicClock.Now() + ShardContext.Nanoseconds(LoneStart.DefaultWait(host.Options) + StallTimeout);
+        while (!IsHotStuff)
         {
             (uint[] groups, string? obstacle) = await run.ForceAsync().ConfigureAwait(false);
             recovered.UnionWith(groups);

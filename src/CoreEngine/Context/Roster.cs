@@ -16,6 +16,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     private readonly Lock _gate = new();
     private readonly Dictionary<ConfigurationMember, int> _uses = [];
     private readonly ConcurrentDictionary<uint, uint[]> _unrestored = [];
+    private readonly ConcurrentDictionary<uint, bool> _newcomers = [];
     private volatile ConfigurationMember[] _rows = [];
     private volatile uint[] _voters = [];
 
@@ -91,10 +92,14 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
         return rows.Length > 0;
     }
 
-    /// <summary>A voter has joined since the restore, and so lacks a restored group that has yet to form.</summary>
+    /// <summary>A change of machines is adding a replica.</summary>
+    internal void RecordNewcomer(uint replica) => _newcomers[replica] = true;
+
+    /// <summary>A voter lacks a restored group that has yet to form. Only a newcomer may, because nothing would add a
+    /// founder that was not restored.</summary>
     internal void RecordUnrestored(uint group, uint replica)
     {
-        if (_voters.Contains(replica))
+        if (_voters.Contains(replica) && _newcomers.ContainsKey(replica))
         {
             _unrestored[group] = [.. _unrestored.GetValueOrDefault(group, []).Union([replica])];
         }

@@ -169,6 +169,7 @@ internal sealed class GroupSteps(
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
 
+        Array.ForEach(_plan.Add, it => host.Roster.RecordNewcomer(it.Replica));
         await documents.ReturnAsync(_plan.Adds(_self) ? [] : request.Healed ?? []).ConfigureAwait(false);
         UnopenedGroup[] unopened = await host.ListUnopenedAsync(cancellationToken).ConfigureAwait(false);
 

@@ -1,4 +1,5 @@
 using System.Threading.Tasks;
+using CoreEngine.Hosting;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;
@@ -19,5 +20,26 @@ public sealed class RecoveryLimitTests
         await site.StartAsync(1);
 
         site.Require(await site.AdminAsync(1, "force-recover", "accept-data-loss"), "the recovery fails");
+    }
+
+    [SimulatedFact]
+    public async Task A_restored_group_does_not_form_without_the_founders_that_were_not_restored()
+    {
+        var hosts = new HostedDeployment(Parts.Group);
+        await using var site = new Site(hosts) { IsIdle = true };
+        await new Operator(site, new(1)).FormAsync();
+        string file = $"{hosts.DirectoryOf(1)}.backup";
+        await hosts.BackUpAsync(1, file);
+        await site.WipeAsync(site.Running);
+
+        // The backup has no documents, so their control group forms, and makes all three voters.
+        hosts.Extend = static it => it.AddDocument("new");
+        site.Configure = it => it with { RestoreFrom = it.Id == 1 ? file : null };
+        await site.StartAsync(site.Wanted);
+        await Ambient.Delay(10_000);
+
+        bool isTaken = await site.Clients.TryWriteAsync(1, site.Disks[1], Parts.Group);
+        site.Require(!isTaken, $"one disk has the group: {await hosts.CheckAsync(1)}, {await hosts.CheckAsync(2)}");
+        await site.UntilUnreadyAsync(1, "same backup");
     }
 }

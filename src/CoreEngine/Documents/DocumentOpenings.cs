@@ -162,13 +162,18 @@ internal sealed class DocumentOpenings
     /// </summary>
     internal bool HasLeft(uint replica) => AppliedMembers is { } members && members.Find(replica) is null;
 
-    /// <summary>Waits until the control group has applied here what it has committed. False if it cannot.</summary>
+    /// <summary>Waits until this replica has caught up with the control group. False after the timeout.</summary>
     internal async Task<bool> CatchUpAsync(CancellationToken timeout)
     {
         try
         {
             ControlGroup control = await ControlAsync(timeout).ConfigureAwait(false);
-            return (await control.Group.ReadAsync(Read.Linearizable, timeout).ConfigureAwait(false)).IsGranted;
+            while (!(await control.Group.ReadAsync(Read.Linearizable, timeout).ConfigureAwait(false)).IsGranted)
+            {
+                await Ambient.Delay(_host.Options.Heartbeat, timeout).ConfigureAwait(false);
+            }
+
+            return true;
         }
         catch (Exception error) when (error is OperationCanceledException or EngineOpenException)
         {

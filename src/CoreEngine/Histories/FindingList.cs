@@ -103,6 +103,8 @@ internal sealed class FindingList(
             }
         }
 
+        // A replica that has just started may have connected during the probes.
+        up = [.. measure().Peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];
         string? wait = await spares.FindLackAsync(up, timeout.Token).ConfigureAwait(false);
         return [.. findings, new(wait is null, wait)];
     }

@@ -226,6 +226,7 @@ public sealed class SpareCopyTests
 
     [SimulatedTheory]
     [InlineData(5, 1, 1)]
+    [InlineData(1, 5, 40)]
     public async Task A_closed_document_is_copied_again_when_its_other_holder_was_replaced_during_an_outage(
         int replaced, int down, int values)
     {

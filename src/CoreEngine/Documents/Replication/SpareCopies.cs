@@ -257,7 +257,7 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
         }
 
         await ReopenAsync(closed).ConfigureAwait(false);
-        return isSettled && closed is [];
+        return isSettled && closed is [] && !HasDepartures;
     }
 
     /// <summary>Counts the documents as only copies again, if a data directory has left that may have held the other.

@@ -40,6 +40,6 @@ public sealed class RecoveryLimitTests
 
         bool isTaken = await site.Clients.TryWriteAsync(1, site.Disks[1], Parts.Group);
         site.Require(!isTaken, $"one disk has the group: {await hosts.CheckAsync(1)}, {await hosts.CheckAsync(2)}");
-        await site.UntilUnreadyAsync(1, "same backup");
+        Assert.Matches("Degraded.*numbers: .*another feature level or backup", $"{await hosts.CheckAsync(1)}");
     }
 }

@@ -85,9 +85,10 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
 
+        // The first obstacle of a replica stays, and a pending change's is more recent than an attempt's failure.
+        ReportSlowChange(plan);
         Coordinate(plan, wanted);
         await ReportClosedGroupAsync(plan).ConfigureAwait(false);
-        ReportSlowChange(plan);
         _intents.Obstacles = plan.Obstacles;
         Publish(Describe(plan));
         _isIdle = IsIdle(plan);

@@ -1,6 +1,8 @@
+using System;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -54,6 +56,25 @@ public sealed class DeadEndTests
 
         Assert.True(await replaced);
         await site.AuditAsync();
+    }
+
+    [SimulatedFact]
+    public async Task Newcomers_say_what_they_wait_for_now_and_not_why_an_earlier_attempt_failed()
+    {
+        var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
+        await using var site = new Site(hosts) { IsIdle = true };
+        await new Operator(site, new(1)).FormAsync();
+        await hosts.SetTenantAsync(isOpen: false);
+        Volume[] disks = [.. site.Running.Select(id => VirtualEnvironment.Current.VolumeAt(hosts.DirectoryOf(id)))];
+        Array.ForEach(disks, static it => it.FreeBytes = 0);
+        site.Replicas = 5;
+        await site.StartAsync(4, 5);
+        await site.UntilUnreadyAsync(4, "Nothing was changed: .*No space left");
+        await site.UntilUnreadyAsync(5, "Nothing was changed: .*No space left");
+
+        Array.ForEach(disks, static it => it.FreeBytes = null);
+        await site.UntilUnreadyAsync(4, "'tenant' cannot heal");
+        await site.UntilUnreadyAsync(5, "'tenant' cannot heal");
     }
 
     [SimulatedFact]

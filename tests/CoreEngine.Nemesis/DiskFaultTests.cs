@@ -113,6 +113,26 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         notes.WriteLine(await stage.JudgeAsync([leader, others[1]]));
     }
 
+    [Fact]
+    public void A_trace_shows_the_calls_that_other_threads_or_the_exit_interrupt()
+    {
+        DiskCall[] calls = CallTrace.FromFailure(
+        [
+            "11    fsync(4</before>) = 0",
+            "11    fdatasync(5</split> <unfinished ...>",
+            "12    pwritev2(6</failed>, [...], 1, 4096, RWF_DSYNC <unfinished ...>",
+            "13    --- SIGRT_2 {si_signo=SIGRT_2, si_code=SI_TKILL, si_pid=10, si_uid=0} ---",
+            "12    <... pwritev2 resumed>)  = -1 EIO (Input/output error) (INJECTED)",
+            "12    pwrite64(7</killed>, \"\"..., 512, 8192 <unfinished ...>",
+            "11    <... fdatasync resumed>) = 0",
+            "11    fsync(8</last> <unfinished ...>",
+            "13    ???( <unfinished ...>",
+            "12    <... pwrite64 resumed>)  = ?",
+            "13    +++ exited with 1 +++",
+        ]);
+        Assert.Equal([new("/failed", "4096"), new("/split", null), new("/killed", "8192"), new("/last", null)], calls);
+    }
+
     private static Task StartOnMemoryAsync(Stage stage)
     {
         const int Megabytes = 512;

@@ -8,7 +8,7 @@ internal sealed class AppendTickets
 {
     private const int PendingMax = 32;
 
-    private Pending[] _ring = new Pending[2];
+    private Pending[] _ring = [];
     private int _head;
     private int _count;
 
@@ -62,9 +62,19 @@ internal sealed class AppendTickets
         return last;
     }
 
+    /// <summary>Frees the buffer if no append is pending.</summary>
+    internal void ReleaseBuffers()
+    {
+        if (_count == 0)
+        {
+            _ring = [];
+            _head = 0;
+        }
+    }
+
     private void Grow()
     {
-        var grown = new Pending[int.Min(2 * _ring.Length, PendingMax)];
+        var grown = new Pending[int.Clamp(2 * _ring.Length, 2, PendingMax)];
         for (int i = 0; i < _count; i++)
         {
             grown[i] = At(i);

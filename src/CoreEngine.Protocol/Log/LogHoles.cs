@@ -12,14 +12,15 @@ internal readonly record struct Hole(ulong First, ulong Last, ulong Term, uint C
 /// <summary>The unreadable ranges of a log, disjoint and in ascending order. Normally empty.</summary>
 internal sealed class LogHoles
 {
-    private readonly List<Hole> _holes = [];
+    /// <summary>Null before the first hole, to keep idle groups small.</summary>
+    private List<Hole>? _holes;
 
-    internal int Count => _holes.Count;
+    internal int Count => _holes?.Count ?? 0;
 
     /// <summary>The hole to repair first: the lowest that blocks the state machine, otherwise the lowest.</summary>
     internal Hole Wanted(ulong applied)
     {
-        foreach (Hole hole in _holes)
+        foreach (Hole hole in All)
         {
             if (hole.Last > applied)
             {
@@ -27,18 +28,18 @@ internal sealed class LogHoles
             }
         }
 
-        return _holes[0];
+        return All[0];
     }
 
     internal ReadOnlySpan<Hole> All => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_holes);
 
     /// <summary>The index before the first hole. A replica acknowledges no further.</summary>
-    internal ulong ReadableLast => _holes.Count == 0 ? ulong.MaxValue : _holes[0].First - 1;
+    internal ulong ReadableLast => _holes is [Hole lowest, ..] ? lowest.First - 1 : ulong.MaxValue;
 
     /// <summary>The highest index that can be applied. Holes among applied entries do not matter.</summary>
     internal ulong ReadableAfter(ulong applied)
     {
-        foreach (Hole hole in _holes)
+        foreach (Hole hole in All)
         {
             if (hole.Last > applied)
             {
@@ -52,7 +53,7 @@ internal sealed class LogHoles
     /// <summary>Whether any entry of the range is unreadable.</summary>
     internal bool Touches(ulong first, ulong last)
     {
-        foreach (Hole hole in _holes)
+        foreach (Hole hole in All)
         {
             if (hole.First <= last && first <= hole.Last)
             {
@@ -68,6 +69,7 @@ internal sealed class LogHoles
     {
         Invariant.Holds(hole.First > 0);
         Invariant.Holds(hole.First <= hole.Last);
+        _holes ??= [];
         int at = 0;
         while (at < _holes.Count && _holes[at].First < hole.First)
         {
@@ -81,6 +83,11 @@ internal sealed class LogHoles
     /// <summary>Removes a range that has been repaired or is covered by a snapshot.</summary>
     internal void Fill(ulong first, ulong last)
     {
+        if (_holes is null)
+        {
+            return;
+        }
+
         for (int i = _holes.Count - 1; i >= 0; i--)
         {
             Hole hole = _holes[i];
@@ -104,7 +111,7 @@ internal sealed class LogHoles
 
     internal void TruncateTo(ulong index)
     {
-        if (_holes.Count > 0)
+        if (Count > 0)
         {
             Fill(index + 1, ulong.MaxValue);
         }

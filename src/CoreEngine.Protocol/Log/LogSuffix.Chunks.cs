@@ -191,7 +191,7 @@ internal sealed partial class LogSuffix
 
     private void GrowPositions()
     {
-        var grown = new SuffixPosition[_positions.Length * 2];
+        var grown = new SuffixPosition[int.Max(FirstPositions, _positions.Length * 2)];
         for (ulong i = FirstCached; i <= LastIndex; i++)
         {
             grown[i & (ulong)(grown.Length - 1)] = _positions[i & (ulong)(_positions.Length - 1)];
@@ -202,7 +202,7 @@ internal sealed partial class LogSuffix
 
     private void GrowChunks()
     {
-        var grown = new SuffixChunk[_chunks.Length * 2];
+        var grown = new SuffixChunk[int.Max(1, _chunks.Length * 2)];
         for (long i = _oldest; i <= _newest; i++)
         {
             grown[i & (grown.Length - 1)] = ChunkAt(i);

@@ -36,7 +36,7 @@ internal sealed partial class LogSuffix
     private readonly TermRuns _terms = new();
 
     /// <summary>A ring indexed by serial number. _oldest to _newest are live; none if _oldest &gt; _newest.</summary>
-    private SuffixChunk[] _chunks = new SuffixChunk[1];
+    private SuffixChunk[] _chunks = [];
 
     // Serials are stored in 31 bits. They start just below the wrap, so that every run exercises it.
     private long _oldest = int.MaxValue;
@@ -49,8 +49,8 @@ internal sealed partial class LogSuffix
     /// <summary>The size of all chunks, live and spare. At most the capacity.</summary>
     private long _heldBytes;
 
-    /// <summary>The position of each cached entry, by index modulo the length, which is a power of two.</summary>
-    private SuffixPosition[] _positions = new SuffixPosition[FirstPositions];
+    /// <summary>The position of each cached entry, by index modulo the length: a power of two, or 0.</summary>
+    private SuffixPosition[] _positions = [];
 
     /// <summary>Entries up to this index were staged for the disk and may be evicted. At most LastIndex.</summary>
     private ulong _released;
@@ -215,8 +215,8 @@ internal sealed partial class LogSuffix
         if (_oldest > _newest)
         {
             Invariant.Holds(_heldBytes == 0);
-            _positions = new SuffixPosition[FirstPositions];
-            _chunks = new SuffixChunk[1];
+            _positions = [];
+            _chunks = [];
         }
     }
 

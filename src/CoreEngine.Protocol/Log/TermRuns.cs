@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Log;
 /// </remarks>
 internal sealed class TermRuns
 {
-    private Run[] _runs = new Run[4];
+    private Run[] _runs = new Run[2];
     private int _count;
 
     /// <summary>The index just before the first one known.</summary>

@@ -1,4 +1,5 @@
 using System;
+using System.Runtime.CompilerServices;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
@@ -16,7 +17,7 @@ internal sealed class FlushMeter
     private const int Samples = 16;
     private const long NsPerMicro = 1000;
 
-    private uint[] _ring = [];
+    private SampleRing _ring;
     private ulong _ticket;
     private long _startNs;
     private uint _medianMicros;
@@ -52,12 +53,7 @@ internal sealed class FlushMeter
 
         Invariant.Holds(nowNs >= _startNs);
         _ticket = 0;
-        if (_ring.Length == 0)
-        {
-            _ring = new uint[Samples];
-        }
-
-        _ring[Count % Samples] = (uint)long.Clamp((nowNs - _startNs) / NsPerMicro, 1, uint.MaxValue);
+        _ring[(int)(Count % Samples)] = (uint)long.Clamp((nowNs - _startNs) / NsPerMicro, 1, uint.MaxValue);
         Count++;
         _medianMicros = Median();
     }
@@ -67,8 +63,14 @@ internal sealed class FlushMeter
         int count = (int)long.Min(Count, Samples);
         Span<uint> sorted = stackalloc uint[Samples];
         sorted = sorted[..count];
-        _ring.AsSpan(0, count).CopyTo(sorted);
+        _ring[..count].CopyTo(sorted);
         sorted.Sort();
         return sorted[count / 2];
+    }
+
+    [InlineArray(Samples)]
+    private struct SampleRing
+    {
+        private uint _first;
     }
 }

@@ -391,6 +391,7 @@ internal sealed class RaftState
             }
         }
 
+        Appends.ReleaseBuffers();
         Reads.ReleaseBuffers();
         ForwardedReads.ReleaseBuffers();
         HeldReplies = ForwardedReads.Count == 0 ? null : HeldReplies;

@@ -38,7 +38,7 @@ internal readonly record struct PendingEntry(ulong Index, ulong Term, ulong Corr
 internal sealed class PendingEntries
 {
     private PendingEntry[] _ring = [];
-    private readonly List<PendingEntry> _aside = [];
+    private List<PendingEntry>? _aside;
     private long _head;
     private long _tail;
     private readonly ProposalSlots _slots;
@@ -64,7 +64,7 @@ internal sealed class PendingEntries
         _undecided = undecided;
     }
 
-    internal int Count => (int)(_tail - _head) + _aside.Count;
+    internal int Count => (int)(_tail - _head) + (_aside?.Count ?? 0);
 
     /// <summary>The number of undecided fast-path proposals.</summary>
     internal int Undecided { get; private set; }
@@ -126,7 +126,7 @@ internal sealed class PendingEntries
     /// <summary>Handles a full or unallocated ring, and a log index that is being reused.</summary>
     private void AddSlowly(in PendingEntry entry)
     {
-        if (_tail - _head == _slots.Capacity || _aside.Count >= _slots.Capacity)
+        if (_tail - _head == _slots.Capacity || _aside?.Count >= _slots.Capacity)
         {
             DropEnded();
         }
@@ -138,7 +138,7 @@ internal sealed class PendingEntries
 
         while (_tail > _head && Last.Index >= entry.Index)
         {
-            _aside.Add(Last);
+            (_aside ??= []).Add(Last);
             _tail--;
         }
 
@@ -155,7 +155,7 @@ internal sealed class PendingEntries
     /// </summary>
     internal ReadOnlySpan<PendingEntry> Peek(ulong applied)
     {
-        if (_aside.Count > 0 || _tail == _head)
+        if (_aside is { Count: > 0 } || _tail == _head)
         {
             return default;
         }
@@ -207,7 +207,7 @@ internal sealed class PendingEntries
     /// <summary>Removes the next entry up to <paramref name="applied"/> in index order, the side list first.</summary>
     internal bool TryTake(ulong applied, out PendingEntry entry)
     {
-        if (_aside.Count > 0 && TryTakeAside(applied, out entry))
+        if (_aside is { Count: > 0 } && TryTakeAside(_aside, applied, out entry))
         {
             return true;
         }
@@ -230,7 +230,7 @@ internal sealed class PendingEntries
         if (Count == 0)
         {
             _ring = [];
-            _aside.Capacity = 0;
+            _aside = null;
         }
     }
 
@@ -296,7 +296,7 @@ internal sealed class PendingEntries
         _tail = kept;
         _timed = _head;
         _local = _local == long.MaxValue ? _local : _head;
-        _aside.RemoveAll(entry => !IsWaiting(entry));
+        _aside?.RemoveAll(entry => !IsWaiting(entry));
     }
 
     private bool IsWaiting(in PendingEntry entry) =>
@@ -306,21 +306,21 @@ internal sealed class PendingEntries
         && source.Details.LastIndex == entry.Index
         && source.Details.LastTerm == entry.Term);
 
-    private bool TryTakeAside(ulong applied, out PendingEntry entry)
+    private bool TryTakeAside(List<PendingEntry> aside, ulong applied, out PendingEntry entry)
     {
         int lowest = -1;
-        for (int i = 0; i < _aside.Count; i++)
+        for (int i = 0; i < aside.Count; i++)
         {
-            if (_aside[i].Index <= applied && (lowest < 0 || _aside[i].Index < _aside[lowest].Index))
+            if (aside[i].Index <= applied && (lowest < 0 || aside[i].Index < aside[lowest].Index))
             {
                 lowest = i;
             }
         }
 
-        entry = lowest < 0 ? default : _aside[lowest];
+        entry = lowest < 0 ? default : aside[lowest];
         if (lowest >= 0)
         {
-            _aside.RemoveAt(lowest);
+            aside.RemoveAt(lowest);
             AddUndecided(entry.IsOpen ? -1 : 0);
         }
 

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Numerics;
 using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
@@ -18,10 +17,11 @@ namespace CoreEngine.Raft;
 /// <summary>One group's incoming and outgoing snapshot transfers. Shard's thread only.</summary>
 internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, IRaftCore core) : ISnapshotTransfer
 {
-    private readonly List<SnapshotSender> _sending = [];
+    /// <summary>Replaced on each change. Unlike a list, an empty array costs an idle group nothing.</summary>
+    private SnapshotSender[] _sending = [];
     private SnapshotReceiver? _receiving;
 
-    public bool IsBusy => _sending.Count > 0 || _receiving is not null;
+    public bool IsBusy => _sending.Length > 0 || _receiving is not null;
 
     public ulong SlowestNeed => core.SlowestNeed();
 
@@ -119,14 +119,14 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
     {
         bool any = StepReceiving();
         ulong wanted = core.SnapshotPeers | Rebuilding();
-        if (wanted == 0 && _sending.Count == 0)
+        if (wanted == 0 && _sending.Length == 0)
         {
             return any;
         }
 
         any |= Begin(wanted);
         SnapshotFile? corrupt = null;
-        for (int i = _sending.Count - 1; i >= 0; i--)
+        for (int i = _sending.Length - 1; i >= 0; i--)
         {
             SnapshotSender sending = _sending[i];
             int member = core.IndexOf(sending.Replica);
@@ -144,7 +144,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             if (!isWanted || isOutdated || sending.IsCorrupt)
             {
                 sending.Close();
-                _sending.RemoveAt(i);
+                _sending = [.. _sending.AsSpan(0, i), .. _sending.AsSpan(i + 1)];
             }
         }
 
@@ -164,7 +164,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             sending.Close();
         }
 
-        _sending.Clear();
+        _sending = [];
     }
 
     public bool TryFastForward(in TrimCertificate proof) => core.TryFastForward(proof, group.Outputs);
@@ -239,9 +239,9 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         for (ulong left = file is null ? 0 : wanted; left != 0; left &= left - 1)
         {
             uint replica = core.ReplicaAt(BitOperations.TrailingZeroCount(left));
-            if (!_sending.Exists(sending => sending.Replica == replica))
+            if (!Array.Exists(_sending, sending => sending.Replica == replica))
             {
-                _sending.Add(new SnapshotSender(shard, group.Context, replica, file!));
+                _sending = [.. _sending, new SnapshotSender(shard, group.Context, replica, file!)];
                 any = true;
             }
         }

@@ -25,6 +25,7 @@ public sealed class IdleGroupTests
     private const int Groups = 300;
     private const int Rounds = 2;
     private const int BytesMax = 8 * 1024;
+    private const int SampleErrorBytes = 32 * 1024;
     private const long HeartbeatNs = 50_000_000;
 
     /// <summary>Measures in a new process: this one may free the memory of earlier tests at any time.</summary>
@@ -179,19 +180,23 @@ public sealed class IdleGroupTests
         return taken;
     }
 
-    /// <summary>A missed heartbeat wakes idle groups, which then hold buffers. Such a sample does not count.</summary>
+    /// <summary>A missed heartbeat wakes idle groups, which then hold buffers. They may be at rest again before a slow
+    /// sample returns, so a sample counts only if the next one agrees.</summary>
     private static async Task<long> BytesAtRestAsync(Group[] groups)
     {
         using var patience = CancelledAfter(Cluster.Patience);
+        long previous = 0;
         while (true)
         {
             await RestAsync(groups);
             long bytes = LiveBytes();
-            if (groups.All(static group => group.Runtime.Schedule.IsQuiescent))
+            bool isAtRest = groups.All(static group => group.Runtime.Schedule.IsQuiescent);
+            if (isAtRest && long.Abs(bytes - previous) <= SampleErrorBytes)
             {
                 return bytes;
             }
 
+            previous = isAtRest ? bytes : 0;
             patience.Token.ThrowIfCancellationRequested();
         }
     }

@@ -35,11 +35,11 @@ internal sealed class BatchBuffer : IDisposable
     /// <summary>Scratch space for one <see cref="EntryPack"/>.</summary>
     private readonly byte[] _pack = new byte[EntryPack.BytesMax];
 
-    /// <param name="slabs">The memory pool, or null. Stale bytes in pooled memory are never written.</param>
+    /// <param name="slabs">The memory pool, or null. Stale bytes in the memory are never written.</param>
     internal BatchBuffer(int pagesMax, SlabPool? slabs = null)
     {
         Invariant.Holds(pagesMax <= LogFormat.BatchPagesMax);
-        _slab = new AlignedSlab(Limits.BatchBytesMax, slabs);
+        _slab = new AlignedSlab(Limits.BatchBytesMax, slabs, clears: false);
         _streamBytesMax = pagesMax * LogFormat.StreamBytes;
     }
 

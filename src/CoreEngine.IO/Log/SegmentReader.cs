@@ -35,7 +35,7 @@ internal sealed class SegmentReader : IDisposable
         _windowPages = windowBytes / LogFormat.PageBytes;
         for (int i = 0; i < _slabs.Length; i++)
         {
-            _slabs[i] = new AlignedSlab(windowBytes, slabs);
+            _slabs[i] = new AlignedSlab(windowBytes, slabs, clears: false);
         }
 
         _bad = new bool[_windowPages];

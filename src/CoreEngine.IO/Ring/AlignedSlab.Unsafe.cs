@@ -18,14 +18,15 @@ internal sealed unsafe class AlignedSlab : MemoryManager<byte>
     private byte* _memory;
 
     /// <param name="length">Bytes; a multiple of <see cref="Alignment"/>.</param>
-    /// <param name="pool">Supplies uncleared memory and takes it back; null allocates zeroed memory.</param>
-    internal AlignedSlab(int length, SlabPool? pool = null)
+    /// <param name="pool">Supplies uncleared memory and takes it back; null allocates from the system.</param>
+    /// <param name="clears">Whether memory from the system is zeroed, which also makes all of it resident.</param>
+    internal AlignedSlab(int length, SlabPool? pool = null, bool clears = true)
     {
         Invariant.Holds(length > 0);
         Invariant.Holds(length % Alignment == 0);
         _length = length;
         _pool = pool;
-        _memory = (byte*)(pool?.Take(length) ?? SlabPool.Allocate(length));
+        _memory = (byte*)(pool?.Take(length, clears) ?? SlabPool.Allocate(length, clears));
     }
 
     internal int Length => _length;

@@ -24,22 +24,22 @@ internal sealed unsafe class SlabPool : IDisposable
         }
     }
 
-    /// <summary>Allocates zeroed, aligned memory.</summary>
-    internal static nint Allocate(int length)
+    /// <summary>Allocates aligned memory.</summary>
+    internal static nint Allocate(int length, bool clears)
     {
         void* memory = NativeMemory.AlignedAlloc((nuint)length, AlignedSlab.Alignment);
-        NativeMemory.Clear(memory, (nuint)length);
+        NativeMemory.Clear(memory, clears ? (nuint)length : 0);
         return (nint)memory;
     }
 
     internal static void Free(nint memory) => NativeMemory.AlignedFree((void*)memory);
 
-    internal nint Take(int length)
+    internal nint Take(int length, bool clears)
     {
         Invariant.Holds(!_isDisposed);
         return _free.TryGetValue(length, out Stack<nint>? stack) && stack.TryPop(out nint memory)
             ? memory
-            : Allocate(length);
+            : Allocate(length, clears);
     }
 
     internal void Return(nint memory, int length)

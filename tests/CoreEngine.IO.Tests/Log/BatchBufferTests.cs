@@ -50,6 +50,20 @@ public sealed class BatchBufferTests
         Assert.True(packed > Seeds / 10, $"only {packed} pages were saved");
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Io_WhatABufferHeldBefore_IsNeverWritten(bool asRuns)
+    {
+        for (int seed = 0; seed < Seeds / 10; seed++)
+        {
+            List<(byte[] Bytes, bool IsRun)> appends = Draw(new Random(seed));
+            using Staged zeroes = Stage(appends, asRuns, stale: 0);
+            using Staged ones = Stage(appends, asRuns, stale: 0xFF);
+            Assert.Equal(PagesOf(zeroes.Batch), PagesOf(ones.Batch));
+        }
+    }
+
     [Fact]
     public void Io_SmallEntries_TakeEightBytesMoreThanTheirCommands()
     {
@@ -163,9 +177,16 @@ public sealed class BatchBufferTests
         return appends;
     }
 
-    private static Staged Stage(List<(byte[] Bytes, bool IsRun)> appends, bool asRuns)
+    private static Staged Stage(List<(byte[] Bytes, bool IsRun)> appends, bool asRuns, byte? stale = null)
     {
         var staged = new Staged(new BatchBuffer(LogFormat.BatchPagesMax), new LogIndex());
+        if (stale is byte value)
+        {
+            byte[] bytes = new byte[Limits.BatchBytesMax];
+            Array.Fill(bytes, value);
+            Marshal.Copy(bytes, 0, staged.Batch.Address, bytes.Length);
+        }
+
         staged.Batch.Begin(LogFormat.FirstLsn, 0, 0, new RunList());
         foreach ((byte[] bytes, bool isRun) in appends)
         {

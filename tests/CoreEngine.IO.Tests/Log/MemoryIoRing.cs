@@ -344,8 +344,9 @@ internal sealed class MemoryIoRing : IIoRing
 
         private static byte[] Grown(byte[] bytes, long length)
         {
-            byte[] grown = new byte[Math.Max(bytes.Length, length)];
+            byte[] grown = GC.AllocateUninitializedArray<byte>((int)Math.Max(bytes.Length, length));
             bytes.CopyTo(grown, 0);
+            grown.AsSpan(bytes.Length).Clear();
             return grown;
         }
     }

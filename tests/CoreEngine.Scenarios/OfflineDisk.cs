@@ -46,9 +46,16 @@ internal static class OfflineDisk
     /// <summary>Where the pages that were written end, in bytes of the file.</summary>
     internal static int EndOfData(SimulatedFile segment)
     {
-        byte[] bytes = ReadAll(segment);
-        int end = bytes.AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
-        return Math.Max(DataStart, (end + LogFormat.PageBytes - 1) / LogFormat.PageBytes * LogFormat.PageBytes);
+        byte[] page = new byte[LogFormat.PageBytes];
+        for (int at = (int)(segment.Length - 1) / page.Length * page.Length; at >= DataStart; at -= page.Length)
+        {
+            if (page.AsSpan(0, segment.Read(at, page)).ContainsAnyExcept((byte)0))
+            {
+                return at + page.Length;
+            }
+        }
+
+        return DataStart;
     }
 
     /// <summary>How many pages the last batch has.</summary>

@@ -7,13 +7,12 @@ using System.IO;
 using System.IO.Compression;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Log;
 using Xunit;
 
 namespace CoreEngine.ReleasedData.Tests;
 
-public sealed class ReleasedDataTests : IDisposable
+public sealed class ReleasedDataTests(SampleProcess program) : IClassFixture<SampleProcess>, IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("coreengine-released-").FullName;
 
@@ -87,23 +86,7 @@ public sealed class ReleasedDataTests : IDisposable
         await using var tar = new GZipStream(File.OpenRead($"{path}.tar.gz"), CompressionMode.Decompress);
         await TarFile.ExtractToDirectoryAsync(tar, _root, overwriteFiles: true);
         prepare();
-
-        // The wall clock is set back so that the sample's sessions and keys have not expired.
-        string dotnet = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
-        string program = typeof(ReleasedDataTests).Assembly.Location;
-        var options = new ChildOptions
-        {
-            Environment =
-            {
-                ["TZ"] = "UTC",
-                ["FAKETIME_DONT_FAKE_MONOTONIC"] = "1",
-                ["FAKETIME_FORCE_MONOTONIC_FIX"] = "0",
-            },
-        };
-        ChildResult result = await ChildProcess.RunAsync(
-            FakeTime.Command("2026-01-01 01:00:00", dotnet, program, "check", archive.Split('-', 2)[1], _root),
-            options);
-        string output = result.RequireSuccess();
+        string output = await program.CheckAsync(archive.Split('-', 2)[1], _root);
         foreach ((string expected, string actual) in (await File.ReadAllLinesAsync($"{path}.txt"))
             .Zip(output.Split('\n')))
         {

@@ -44,6 +44,7 @@
 #   ./build.sh fuzz [targets]   fuzzes decoders and whole replicas; --seconds S, --seed N, --corpus DIR, --keep
 #   ./build.sh lint             checks the C# formatting, shell scripts and JavaScript; the analyzers run in the build
 #   ./build.sh check            lint, then build
+#   ./build.sh ci               lint beside the build, then the tests of "test --all"
 # Missing tools are installed through apt-get when that is allowed; only the .NET SDK is required.
 set -euo pipefail
 
@@ -84,18 +85,23 @@ report_built() {
     done
 }
 
+stop_compiler() {
+    local base
+    base=$(cd "$root" && dotnet --info | sed -n 's/^ *Base Path: *//p')
+    timeout 30 dotnet "$base/Roslyn/bincore/VBCSCompiler.dll" "-pipename:coreengine-$$" -shutdown >/dev/null 2>&1 \
+        || say "build.sh: the compiler server did not stop; it exits after ten idle minutes"
+}
+
 # Arguments go to "dotnet build". Prints each finished project, and each error once. One compiler server of its own
-# serves all projects, and ends with the build.
+# serves all projects. It ends with the build, unless that succeeds and "builds_more" is set.
 compile() {
-    local log status=0 id=coreengine-$$ base
+    local log status=0
     log=$(mktemp)
     say "building $(basename "$1")"
     (cd "$root" && env "${compiler_settings[@]}" dotnet build "$@" -c "$configuration" --nologo -v m \
-        -p:UseSharedCompilation=true -p:SharedCompilationId="$id") 2>&1 \
+        -p:UseSharedCompilation=true -p:SharedCompilationId="coreengine-$$") 2>&1 \
         | tee "$log" | report_built || status=1
-    base=$(cd "$root" && dotnet --info | sed -n 's/^ *Base Path: *//p')
-    timeout 30 dotnet "$base/Roslyn/bincore/VBCSCompiler.dll" "-pipename:$id" -shutdown >/dev/null 2>&1 \
-        || say "build.sh: the compiler server did not stop; it exits after ten idle minutes"
+    [[ $status = 0 && -n ${builds_more:-} ]] || stop_compiler
     if [ "$status" = 0 ]; then
         rm -f "$log"
         return 0
@@ -110,6 +116,19 @@ build() {
     want_compiler
     compile CoreEngine.sln || stop "the build failed"
     lay_out
+}
+
+# The solution leaves out the mutants, a second copy of the engine. A warm compiler builds them twice as fast.
+build_with_mutants() {
+    local layout status=0
+    need_sdk
+    want_compiler
+    builds_more=true compile CoreEngine.sln || stop "the build failed"
+    lay_out &
+    layout=$!
+    compile tests/CoreEngine.Mutants.Tests || status=1
+    wait "$layout" || status=1
+    [ "$status" = 0 ] || stop "the build failed"
 }
 
 # Builds one project and its references. The analyzers take most of a build's time and are left to the full build.
@@ -158,18 +177,36 @@ api_docs() {
     say "to browse the reference, run: $docfx serve $root/out/api-docs"
 }
 
-lint() {
+want_lint_tools() {
     need_sdk
     want "the shell scripts cannot be checked" shellcheck:shellcheck
+    want "the JavaScript cannot be checked" node:nodejs npm:npm
+}
+
+lint() {
+    want_lint_tools
     cd "$root"
-    dotnet format whitespace --folder --verify-no-changes --exclude out '**/obj' '**/bin' \
+    env "${compiler_settings[@]}" dotnet format whitespace --folder --verify-no-changes \
+        --exclude out '**/obj' '**/bin' \
         || stop "the formatting differs; run: dotnet format whitespace CoreEngine.sln"
     shellcheck build.sh .ci/* tools/*.sh bench/*.sh src/samples/*/*.sh tests/*/*.sh || stop "shellcheck failed"
-    want "the JavaScript cannot be checked" node:nodejs npm:npm
     install_npm tools/eslint || stop "npm could not install ESLint"
     out/eslint/node_modules/.bin/eslint -c out/eslint/eslint.config.mjs tests/redis-clients tools/eslint \
         bench/CoreEngine.CrdtBench/npm src/CoreEngine.Hosting/Dashboard src/samples/Editor/client \
         tests/CoreEngine.Yjs.Tests src/samples/WebFarm/chat.js || stop "ESLint failed"
+}
+
+# Lint mostly uses one core, and so do the installation of tools and the start of the build.
+ci() {
+    local linter
+    export COREENGINE_LINTS=true
+    want_lint_tools
+    lint &
+    linter=$!
+    want_test_tools
+    build_with_mutants
+    wait "$linter" || stop "lint failed"
+    test_everything --filter 'Category!=Long'
 }
 
 run_nemesis() {
@@ -301,7 +338,7 @@ main() {
         test-long)
             want_test_tools
             want_redis_clients
-            build
+            build_with_mutants
             use_precompiled_tool CoreEngine.Cli.Tests CoreEngine.Nemesis
             # A simulator seed must give the same run in a Debug build.
             configuration=Debug build_project src/CoreEngine.Cli
@@ -377,6 +414,7 @@ main() {
             exec "$root/fuzz/CoreEngine.Fuzz/bin/$configuration/$framework/CoreEngine.Fuzz" "$@"
             ;;
         lint) lint ;;
+        ci) ci ;;
         check)
             lint
             build

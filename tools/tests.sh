@@ -79,7 +79,7 @@ narrow_filter() {
 
 # Runs one job; its output goes to the screen and to the log. Its exit code is the runner's.
 run_project() {
-    local job=$1 name=${1%.virtual} log=$2 report built status arguments=("${@:3}")
+    local job=$1 name=${1%.virtual} log=$2 report built status arguments=("${@:3}") settings=("${test_settings[@]}")
     local TIMEFORMAT='  took %0R s, and %0U s + %0S s of CPU'
     shift 2
     built=$root/tests/$name/bin/$configuration/$framework
@@ -90,11 +90,12 @@ run_project() {
     elif contains "$jobs" "$job.virtual"; then
         narrow_filter 'Time!=Virtual' "$@"
     fi
+    # Only this project runs long enough to repay the JIT's profiling.
+    [ "$name" != CoreEngine.Simulation.Tests ] || settings+=(DOTNET_TieredPGO=1)
     rm -f "$report" "$root/out/test-results/$job.trx"
     printf '%s\n' "== $job"
-    [ "$name" != "${unbuilt:-}" ] || compile "tests/$name" || return 1
     set +e
-    time (cd "$root" && env "${test_settings[@]}" dotnet test "$built/$name.dll" --nologo \
+    time (cd "$root" && env "${settings[@]}" dotnet test "$built/$name.dll" --nologo \
         --logger "trx;LogFileName=$job.trx" \
         --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
         --results-directory "$root/out/test-results" "${arguments[@]}") 2>&1 \
@@ -186,10 +187,12 @@ run_tests() {
     [ "$failed" = 0 ] && [ "$passed" != 0 ]
 }
 
-# The solution's build leaves out the mutants, a second copy of the engine. Their lane builds them.
-run_all_tests() {
-    local unbuilt=CoreEngine.Mutants.Tests
-    run_tests "$(test_projects | xargs)" "$@"
+run_all_tests() { run_tests "$(test_projects | xargs)" "$@"; }
+
+# Runs every built project with precompiled assemblies. Arguments go to "dotnet test".
+test_everything() {
+    use_precompiled_tool CoreEngine.{Cli,Hosting,Recipes,ReleasedData,Yjs}.Tests CoreEngine.{Nemesis,Tests}
+    run_all_tests "$@"
 }
 
 # Builds only what the quick tests need, and runs them.
@@ -249,9 +252,8 @@ test_command() {
         run_quick_tests "${arguments[@]}"
     elif [ -z "$projects" ]; then
         want_test_tools
-        build
-        use_precompiled_tool CoreEngine.{Cli,Hosting,Recipes,ReleasedData,Yjs}.Tests CoreEngine.{Nemesis,Tests}
-        run_all_tests "${arguments[@]}"
+        build_with_mutants
+        test_everything "${arguments[@]}"
     else
         for project in $projects; do
             build_test_project "$project"

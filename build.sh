@@ -4,6 +4,8 @@
 #   ./build.sh demo [args]      builds the tool, then runs the demonstration
 #   ./build.sh test             builds and runs the quick tests of every feature
 #   ./build.sh test --all       also runs the analyzers, every seed and the tests of category Slow, as CI does
+#   ./build.sh test --all --lint
+#                               also runs lint, beside the build
 #   ./build.sh test --filter F  builds everything, then runs the tests that match, such as DisplayName~Raft_S1_
 #   ./build.sh test --project NAME [args]
 #                               builds and runs one test project, such as Protocol, without the analyzers
@@ -44,7 +46,6 @@
 #   ./build.sh fuzz [targets]   fuzzes decoders and whole replicas; --seconds S, --seed N, --corpus DIR, --keep
 #   ./build.sh lint             checks the C# formatting, shell scripts and JavaScript; the analyzers run in the build
 #   ./build.sh check            lint, then build
-#   ./build.sh ci               lint beside the build, then the tests of "test --all"
 # Missing tools are installed through apt-get when that is allowed; only the .NET SDK is required.
 set -euo pipefail
 
@@ -197,7 +198,7 @@ lint() {
 }
 
 # Lint mostly uses one core, and so do the installation of tools and the start of the build.
-ci() {
+build_beside_lint() {
     local linter
     export COREENGINE_LINTS=true
     want_lint_tools
@@ -206,7 +207,6 @@ ci() {
     want_test_tools
     build_with_mutants
     wait "$linter" || stop "lint failed"
-    test_everything --filter 'Category!=Long'
 }
 
 run_nemesis() {
@@ -414,7 +414,6 @@ main() {
             exec "$root/fuzz/CoreEngine.Fuzz/bin/$configuration/$framework/CoreEngine.Fuzz" "$@"
             ;;
         lint) lint ;;
-        ci) ci ;;
         check)
             lint
             build

@@ -189,12 +189,6 @@ run_tests() {
 
 run_all_tests() { run_tests "$(test_projects | xargs)" "$@"; }
 
-# Runs every built project with precompiled assemblies. Arguments go to "dotnet test".
-test_everything() {
-    use_precompiled_tool CoreEngine.{Cli,Hosting,Recipes,ReleasedData,Yjs}.Tests CoreEngine.{Nemesis,Tests}
-    run_all_tests "$@"
-}
-
 # Builds only what the quick tests need, and runs them.
 run_quick_tests() {
     local project projects='' paths='' filter=$root/out/QuickTests.slnf
@@ -225,9 +219,9 @@ build_test_project() {
     fi
 }
 
-# The "test" command: [--all] [--project NAME]... and arguments for "dotnet test".
+# The "test" command: [--all [--lint]] [--project NAME]... and arguments for "dotnet test".
 test_command() {
-    local projects='' project quick=true arguments=()
+    local projects='' project quick=true lints=false arguments=()
     while [ $# != 0 ]; do
         if [ "$1" = --project ]; then
             [ $# -gt 1 ] || stop "--project needs a name; one of: $(test_projects | xargs)"
@@ -237,11 +231,16 @@ test_command() {
             shift
         elif [ "$1" = --all ]; then
             quick=false
+        elif [ "$1" = --lint ]; then
+            lints=true
         else
             arguments+=("$1")
         fi
         shift
     done
+    if $lints && { $quick || [ -n "$projects" ]; }; then
+        stop "--lint needs --all, without --project; to lint alone, run: ./build.sh lint"
+    fi
     if [[ " ${arguments[*]}" == *" --filter"* ]]; then
         quick=false
     elif ! $quick; then
@@ -251,9 +250,14 @@ test_command() {
         want_test_tools
         run_quick_tests "${arguments[@]}"
     elif [ -z "$projects" ]; then
-        want_test_tools
-        build_with_mutants
-        test_everything "${arguments[@]}"
+        if $lints; then
+            build_beside_lint
+        else
+            want_test_tools
+            build_with_mutants
+        fi
+        use_precompiled_tool CoreEngine.{Cli,Hosting,Recipes,ReleasedData,Yjs}.Tests CoreEngine.{Nemesis,Tests}
+        run_all_tests "${arguments[@]}"
     else
         for project in $projects; do
             build_test_project "$project"

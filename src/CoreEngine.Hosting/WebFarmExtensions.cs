@@ -74,6 +74,8 @@ public static class WebFarmExtensions
             var limiter = all.GetRequiredKeyedService<PartitionedRateLimiter<string>>(policyName);
             middleware.AddPolicy(policyName, new SharedPolicy(limiter, partitionKey ?? (static _ => null), middleware));
         });
+        services.PostConfigure<RateLimiterOptions>(middleware =>
+            middleware.GlobalLimiter = middleware.GlobalLimiter is { } own ? new GlobalOnce(own, policyName) : null);
         return builder;
     }
 

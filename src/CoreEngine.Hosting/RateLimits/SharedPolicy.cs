@@ -21,11 +21,13 @@ internal sealed class SharedPolicy(
     public RateLimitPartition<string> GetPartition(HttpContext httpContext) =>
         new(keyOf(httpContext) ?? "", key => new Partition(limiter, key));
 
-    /// <summary>The application's own status code and handler still apply.</summary>
+    /// <summary>The application's own status code and handler still apply. That code is for a limit that is used
+    /// up, and must not hide an outage.</summary>
     private ValueTask RejectAsync(OnRejectedContext context, CancellationToken token)
     {
         HttpResponse response = context.HttpContext.Response;
-        if (context.Lease is Permit permit && response.StatusCode == StatusCodes.Status503ServiceUnavailable)
+        bool isDefault = response.StatusCode == StatusCodes.Status503ServiceUnavailable;
+        if (context.Lease is Permit permit && (isDefault || permit.Status != StatusCodes.Status429TooManyRequests))
         {
             response.StatusCode = permit.Status;
         }

@@ -33,12 +33,14 @@ internal sealed class Instances(InMemoryCluster network, HostCluster hosts) : IA
         .AddRateLimit("share", Ten with { Timeout = timeout, UseLocalShareWithoutQuorum = true })
         .AddSignalRBackplane().Services.AddSignalR().AddMessagePackProtocol();
 
-    internal static async Task<Instances> StartAsync(int size, TimeSpan? timeout = null, Read level = default)
+    internal static async Task<Instances> StartAsync(
+        int size, TimeSpan? timeout = null, Read level = default, Action<CoreEngineBuilder>? add = null)
     {
         var network = await InMemoryCluster.StartAsync(size, static it => it with { ProposalTimeout = Patient });
         var hosts = new HostCluster(size, engine =>
         {
             AddServices(engine, timeout ?? Patient, level);
+            add?.Invoke(engine);
             engine.Services.AddSingleton(all => network[all.GetRequiredService<EngineOptions>().Replica]);
         })
         {
@@ -47,6 +49,7 @@ internal sealed class Instances(InMemoryCluster network, HostCluster hosts) : IA
                 app.UseRateLimiter();
                 app.MapHub<ChatHub>("/chat");
                 app.MapGet("/", static () => "ok").RequireRateLimiting("ten");
+                app.MapGet("/free", static () => "ok");
             },
         };
         await hosts.StartAllAsync();

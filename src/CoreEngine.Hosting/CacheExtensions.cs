@@ -43,8 +43,8 @@ public static class CacheExtensions
     /// <param name="name">The group's permanent name, equal on all replicas, which no distributed cache has had.
     /// </param>
     /// <param name="options">The settings, or null for the defaults.</param>
-    /// <param name="defaultEntryOptions">For what a call does not set. Entries expire after five minutes by default.
-    /// </param>
+    /// <param name="defaultEntryOptions">For what a call does not set. What this leaves unset comes from
+    /// <c>HybridCacheOptions</c>. Without either, entries expire after five minutes.</param>
     /// <exception cref="ArgumentException">The name is empty or taken, or a setting is out of range.</exception>
     public static CoreEngineBuilder AddHybridCache(
         this CoreEngineBuilder builder,
@@ -65,7 +65,10 @@ public static class CacheExtensions
             options,
             monitor(all)));
         builder.Add<HybridCache>(name, all => new ReplicatedHybridCache(
-            all.GetRequiredKeyedService<HybridStore>(name), defaultEntryOptions, monitor(all), all));
+            all.GetRequiredKeyedService<HybridStore>(name),
+            HybridSettings.Read(all, defaultEntryOptions),
+            monitor(all),
+            all));
         return builder;
     }
 

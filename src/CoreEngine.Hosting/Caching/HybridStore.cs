@@ -4,6 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
 using CoreEngine.IO;
 using Microsoft.Extensions.Caching.Memory;
+using Microsoft.Extensions.Internal;
 using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace CoreEngine.Hosting.Caching;
@@ -27,7 +28,8 @@ internal sealed class HybridStore(
 
     private readonly QuorumWatch _quorum = new(engine, group, monitor);
     private readonly Read _level = options.Read.Within(options.Read.Timeout ?? options.Timeout);
-    private readonly MemoryCache _local = new(new MemoryCacheOptions { SizeLimit = options.SizeLimit });
+    private readonly MemoryCache _local =
+        new(new MemoryCacheOptions { SizeLimit = options.SizeLimit, Clock = new Clock() });
     private readonly Lock _localGate = new();
     private volatile bool _hasLocal;
     private long _tickets;
@@ -187,5 +189,10 @@ internal sealed class HybridStore(
                 Size = 2 * CacheEntry.SizeOf(write.Key, write.Bytes.Length),
             });
         }
+    }
+
+    private sealed class Clock : ISystemClock
+    {
+        public DateTimeOffset UtcNow => Ambient.UtcNow;
     }
 }

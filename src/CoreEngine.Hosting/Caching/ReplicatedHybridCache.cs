@@ -15,7 +15,7 @@ namespace CoreEngine.Hosting.Caching;
 /// <summary>The framework's contract on a <see cref="HybridStore"/>: arguments, serializers and shared factories.
 /// </summary>
 internal sealed class ReplicatedHybridCache(
-    HybridStore store, HybridCacheEntryOptions? defaults, ServiceMonitor monitor, IServiceProvider services)
+    HybridStore store, HybridSettings settings, ServiceMonitor monitor, IServiceProvider services)
     : HybridCache
 {
     private const int ParallelRemovalsMax = 256;
@@ -34,9 +34,14 @@ internal sealed class ReplicatedHybridCache(
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default)
     {
-        Check(key, nameof(key));
         ArgumentNullException.ThrowIfNull(factory);
         cancellationToken.ThrowIfCancellationRequested();
+        if (string.IsNullOrWhiteSpace(key) || key.Length > settings.KeyLengthMax)
+        {
+            ReportBypass();
+            return FlagsOf(options).HasFlag(Flags.DisableUnderlyingData) ? default : factory(state, cancellationToken);
+        }
+
         return store.ReadsLocally && TryHit(store.Find(key, FlagsOf(options)), FlagsOf(options), out T value)
             ? new(value)
             : ReadAsync(key, state, factory, options, tags, cancellationToken);
@@ -58,6 +63,13 @@ internal sealed class ReplicatedHybridCache(
 
         ValueOrigin origin = store.OriginOf(Checked(tags));
         HybridWrite write = Serialize(key, value, origin, HybridValue.Unconditional, options);
+        if (write.Flags != FlagsOf(options))
+        {
+            // The value is too large to share, and the one that it replaces must not stay.
+            await RemoveAsync(key, cancellationToken).ConfigureAwait(false);
+            write = write with { Origin = store.OriginOf(origin.Tags) };
+        }
+
         await store.SetAsync(write, cancellationToken).ConfigureAwait(false);
     }
 
@@ -113,7 +125,30 @@ internal sealed class ReplicatedHybridCache(
         return all;
     }
 
-    private Flags FlagsOf(HybridCacheEntryOptions? options) => options?.Flags ?? defaults?.Flags ?? Flags.None;
+    private Flags FlagsOf(HybridCacheEntryOptions? options) => options?.Flags ?? settings.Defaults?.Flags ?? Flags.None;
+
+    private void ReportBypass()
+    {
+        monitor.Count("bypass");
+        monitor.Warn(
+            $"does not cache keys that are blank or longer than {settings.KeyLengthMax} characters. Use a hash",
+            affectsHealth: false);
+    }
+
+    /// <summary>As in the framework, a value above the application's limit stays in this process.</summary>
+    private Flags FlagsFor(HybridItem item, Flags flags)
+    {
+        if (item.Bytes.Length <= settings.ValueBytesMax || flags.HasFlag(Flags.DisableDistributedCacheWrite))
+        {
+            return flags;
+        }
+
+        monitor.Warn(
+            $"does not share a value of {item.Bytes.Length} bytes, because HybridCacheOptions.MaximumPayloadBytes is "
+            + $"{settings.ValueBytesMax}",
+            affectsHealth: false);
+        return flags | Flags.DisableDistributedCacheWrite;
+    }
 
     private async ValueTask<T> ReadAsync<TState, T>(
         string key,
@@ -276,13 +311,14 @@ internal sealed class ReplicatedHybridCache(
         {
             Shared = HybridSerializer<T>.IsImmutable ? value : null,
         };
-        return new(key, bytes.WrittenMemory, item, origin, FlagsOf(own), ExpirationOf(own));
+        Flags flags = FlagsFor(item, FlagsOf(own));
+        return new(key, bytes.WrittenMemory, item, origin, flags, ExpirationOf(own, flags));
     }
 
-    private TimeSpan ExpirationOf(HybridCacheEntryOptions? options)
+    private TimeSpan ExpirationOf(HybridCacheEntryOptions? options, Flags flags)
     {
-        bool isLocal = FlagsOf(options).HasFlag(Flags.DisableDistributedCacheWrite);
-        TimeSpan expiration = Of(options) ?? Of(defaults) ?? TimeSpan.FromMinutes(5);
+        bool isLocal = flags.HasFlag(Flags.DisableDistributedCacheWrite);
+        TimeSpan expiration = Of(options) ?? Of(settings.Defaults) ?? TimeSpan.FromMinutes(5);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(expiration, TimeSpan.Zero);
         return expiration;
 

@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Internal;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.WebFarm;
@@ -47,6 +48,61 @@ public sealed class HybridCacheTests
 
             return results;
         }
+    }
+
+    [SimulatedTheory]
+    [InlineData(1, HybridCacheEntryFlags.None)]
+    [InlineData(2, HybridCacheEntryFlags.DisableLocalCache | HybridCacheEntryFlags.DisableDistributedCache)]
+    public async Task Seeded_calls_follow_the_frameworks_options(int seed, HybridCacheEntryFlags flags)
+    {
+        await using Instances farm = await Instances.StartAsync(1, add: engine => Configure(engine.Services));
+        await using ServiceProvider framework = Configure(new ServiceCollection()
+            .AddSingleton<TimeProvider>(new TickingClock())
+            .AddMemoryCache(static it => it.Clock = new TickingClock())).BuildServiceProvider();
+        Assert.Equal(await RunAsync(framework.GetRequiredService<HybridCache>()), await RunAsync(farm.Cache(1)));
+
+        IServiceCollection Configure(IServiceCollection services) => services.AddHybridCache(options =>
+        {
+            options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromSeconds(2.5), Flags = flags };
+            options.MaximumKeyLength = 20;
+            options.MaximumPayloadBytes = 500;
+        }).Services;
+
+        async Task<List<byte>> RunAsync(HybridCache cache)
+        {
+            var random = new Random(seed);
+            List<byte> results = [];
+            for (byte i = 1; i < 100; i++)
+            {
+                string key = random.GetItems(["a", "b", "c", "", " ", new('k', 20), new('k', 21)], 1)[0];
+                byte[] made = [i, .. new byte[random.Next(3) == 0 ? 1000 : 10]];
+                results.Add((await GetAsync(cache, key, made))[0]);
+                await Ambient.Delay(random.Next(8) == 0 ? 1000 : 0);
+            }
+
+            return results;
+        }
+    }
+
+    [SimulatedFact]
+    public async Task The_registration_overrides_the_frameworks_options_and_an_oversized_value_replaces_the_old_one()
+    {
+        await using Instances farm = await Instances.StartAsync(2, add: static engine => engine
+            .AddHybridCache("own", defaultEntryOptions: new() { Expiration = TimeSpan.FromHours(1) })
+            .Services.Configure<HybridCacheOptions>(static options =>
+            {
+                options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromSeconds(1) };
+                options.MaximumPayloadBytes = 500;
+            }));
+        HybridCache cache = farm.Hosts[1].GetRequiredKeyedService<HybridCache>("own");
+        string key = new('k', 2000);
+        await cache.SetAsync(key, "old");
+        await Ambient.Delay(2000);
+        Assert.Equal("old", await GetAsync(cache, key, "missing"));
+        await cache.SetAsync(key, new string('x', 501));
+        Assert.Equal(new string('x', 501), await GetAsync(cache, key, "missing"));
+        HybridCache other = farm.Hosts[2].GetRequiredKeyedService<HybridCache>("own");
+        Assert.Equal("missing", await GetAsync(other, key, "missing"));
     }
 
     [SimulatedFact]
@@ -160,10 +216,12 @@ public sealed class HybridCacheTests
     }
 
     /// <summary>The framework orders entries and tag removals by their times, which must therefore differ.</summary>
-    private sealed class TickingClock : TimeProvider
+    private sealed class TickingClock : TimeProvider, ISystemClock
     {
-        private long _ticks = Ambient.UtcNow.Ticks;
+        private long _ticks;
 
-        public override DateTimeOffset GetUtcNow() => new(Interlocked.Increment(ref _ticks), default);
+        public DateTimeOffset UtcNow => Ambient.UtcNow.AddTicks(Interlocked.Increment(ref _ticks));
+
+        public override DateTimeOffset GetUtcNow() => UtcNow;
     }
 }

@@ -62,6 +62,7 @@ public static class CacheExtensions
             all.GetRequiredKeyedService<Group>(name),
             all.GetRequiredKeyedService<CacheMachine>(name),
             client(all),
+            all.GetRequiredKeyedService<Formation>(name),
             options,
             monitor(all)));
         builder.Add<HybridCache>(name, all => new ReplicatedHybridCache(
@@ -85,10 +86,12 @@ public static class CacheExtensions
                 $"A cache cannot read at {options.Read}. Use a linearizable, stale or local read.", nameof(options));
         }
 
+        builder.Add(name, services => new Formation(services, services.GetRequiredKeyedService<Group>(name)));
         builder.Add(name, services => new CacheClient(
             services.GetRequiredKeyedService<Group>(name),
             services.GetRequiredKeyedService<CacheMachine>(name),
-            options));
+            options,
+            services.GetRequiredKeyedService<Formation>(name)));
         builder.Services.AddSingleton<IHostedService>(Client);
         return Client;
 

@@ -32,15 +32,20 @@ internal sealed class Rollout(string[] own, (uint Replica, string[] Entries)[] p
     /// <summary>Whether it has formed neither here nor on a peer that replied.</summary>
     internal bool IsNew(string name) => !own.Concat(peers.SelectMany(static it => it.Entries)).Contains($"+{name}");
 
+    /// <summary>The peers that replied, and whose release does not have it.</summary>
+    internal uint[] Lacking(string name) =>
+    [
+        .. peers.Where(peer => !peer.Entries.Any(entry => entry.Length > 0 && entry[1..] == name))
+            .Select(static peer => peer.Replica),
+    ];
+
     /// <summary>Says why a group, document or store without a quorum need not keep this replica from being ready.
     /// </summary>
     /// <returns>Null if it must.</returns>
     internal string? Excuse(string name)
     {
         bool isNew = IsNew(name);
-        string without = string.Join(", ", peers
-            .Where(peer => !peer.Entries.Any(entry => entry.Length > 0 && entry[1..] == name))
-            .Select(static peer => $"replica {peer.Replica}"));
+        string without = string.Join(", ", Lacking(name).Select(static replica => $"replica {replica}"));
         return without.Length > 0 ? $"{(isNew ? "new, and not yet" : "not")} in the release of {without}"
             : isNew ? "new, and waiting for every replica to add it"
             : null;

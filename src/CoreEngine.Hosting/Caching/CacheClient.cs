@@ -14,7 +14,8 @@ using Microsoft.Extensions.Hosting;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>Reads and writes the cache's group with retries, and advances its time while it is idle.</summary>
-internal sealed class CacheClient(Group group, CacheMachine machine, CacheOptions options) : BackgroundService
+internal sealed class CacheClient(Group group, CacheMachine machine, CacheOptions options, Formation? formation = null)
+    : BackgroundService
 {
     /// <summary>Twice the largest value, so that a write does not evict itself while memory is short.</summary>
     private const long ShortSizeLimitMin = 8 * 1024 * 1024;
@@ -50,6 +51,11 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     internal async Task<T> ReadAsync<T>(string key, Func<byte[]?, T> select, CacheCall call)
     {
         call.Token.ThrowIfCancellationRequested();
+        if (formation is { IsHostStarting: true, IsPending: true })
+        {
+            await formation.WaitAsync(call).ConfigureAwait(false);
+        }
+
         call = Begin(call) with { IsRead = true };
         int renewals = 0;
         long usedAt = long.MaxValue;
@@ -97,6 +103,11 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     internal async Task<long> WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CacheCall call)
     {
         call.Token.ThrowIfCancellationRequested();
+        if (formation is { IsPending: true })
+        {
+            await formation.WaitAsync(call).ConfigureAwait(false);
+        }
+
         call = call.IsRead ? call : Begin(call);
         Writer writer = _idleWriters.TryDequeue(out Writer? idle) ? idle : new Writer();
         command = command with { Writer = writer.Id, SizeLimit = SizeLimitFor(command, (int)value.Length) };

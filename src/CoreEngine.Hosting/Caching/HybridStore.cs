@@ -15,8 +15,13 @@ internal sealed record HybridWrite(
 
 /// <summary>Where a hybrid cache keeps its entries: in the group, or in this process if their flags say so.</summary>
 internal sealed class HybridStore(
-    Engine engine, Group group, CacheMachine machine, CacheClient client, CacheOptions options, ServiceMonitor monitor)
-    : IDisposable
+    Engine engine,
+    Group group,
+    CacheMachine machine,
+    CacheClient client,
+    Formation formation,
+    CacheOptions options,
+    ServiceMonitor monitor) : IDisposable
 {
     private const Flags NoReads = Flags.DisableLocalCacheRead | Flags.DisableDistributedCacheRead;
     private const string Consequence = "runs its factories and stores nothing";
@@ -33,6 +38,9 @@ internal sealed class HybridStore(
     private readonly Lock _localGate = new();
     private volatile bool _hasLocal;
     private long _tickets;
+
+    /// <summary>When a change first found the group new although no peer lacked it, or 0.</summary>
+    private long _expectedSince;
 
     /// <summary>Whether the replica's state is fresh enough as it is.</summary>
     internal bool ReadsLocally =>
@@ -161,10 +169,39 @@ internal sealed class HybridStore(
     /// <summary>A cache whose group is still being added has nothing that a change could outdate.</summary>
     internal async Task ChangeAsync(CacheCommand command, ReadOnlyMemory<byte> value, CancellationToken token)
     {
-        if (!await _quorum.IsNewAsync().WaitAsync(token).ConfigureAwait(false))
+        if (_quorum.HasFormed || !await IsBeingAddedAsync(token).ConfigureAwait(false))
         {
             _ = await client.WriteAsync(command, new(value), CacheCall.Async(token)).ConfigureAwait(false);
             monitor.EndOutage();
+        }
+    }
+
+    /// <summary>Waits for a group that is about to form. One that a rolling release adds may need this instance to
+    /// start first, so nothing waits for that.</summary>
+    private async Task<bool> IsBeingAddedAsync(CancellationToken token)
+    {
+        for (CacheCall call = Formation.Begin(CacheCall.Async(token)); !_quorum.HasFormed;)
+        {
+            Rollout? rollout = await _quorum.AskIfNewAsync().WaitAsync(token).ConfigureAwait(false);
+            if (rollout?.Lacking(group.Name) is [_, ..])
+            {
+                return true;
+            }
+
+            if (!formation.IsPending && (rollout is null || IsOverdue()))
+            {
+                return rollout is not null;
+            }
+
+            await formation.PauseAsync(call).ConfigureAwait(false);
+        }
+
+        return false;
+
+        bool IsOverdue()
+        {
+            _ = Interlocked.CompareExchange(ref _expectedSince, Ambient.Time.GetTimestamp(), 0);
+            return Ambient.Time.GetElapsedTime(Volatile.Read(ref _expectedSince)) >= options.Timeout;
         }
     }
 

@@ -28,20 +28,21 @@ internal sealed class QuorumWatch(Engine engine, Group group, ServiceMonitor mon
         }
     }
 
-    /// <summary>Whether a majority has never had the group, as during the release that adds it. It is then empty.
+    /// <summary>Asks if a majority has never had the group, as during the release that adds it. It is then empty.
     /// </summary>
-    internal async Task<bool> IsNewAsync()
+    /// <returns>Null if not. Otherwise the peers' replies.</returns>
+    internal async Task<Rollout?> AskIfNewAsync()
     {
         if (HasFormed || !engine.Host.Standing.Current.MayServe)
         {
-            return false;
+            return null;
         }
 
         uint[] voters = [.. engine.Members.Where(static it => it.Kind != MemberKind.Learner).Select(it => it.Replica)];
         uint[] up = [.. engine.Peers.Where(static it => it.IsReachable).Select(it => it.Replica).Intersect(voters)];
         Rollout rollout = await Rollout.AskAsync(engine, up).ConfigureAwait(false);
         int answers = rollout.Answers + voters.Count(id => id == engine.Replica);
-        return rollout.IsNew(group.Name) && 2 * answers > voters.Length;
+        return rollout.IsNew(group.Name) && 2 * answers > voters.Length ? rollout : null;
     }
 
     private async Task ProbeAsync()

@@ -180,7 +180,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 
     private async Task DecideAsync(List<Request> batch)
     {
-        if (await _quorum.IsNewAsync().ConfigureAwait(false))
+        if (await _quorum.AskIfNewAsync().ConfigureAwait(false) is not null)
         {
             _monitor.Warn("grants a local share of its limit until every replica has added it", affectsHealth: false);
             GrantLocalShare(batch);

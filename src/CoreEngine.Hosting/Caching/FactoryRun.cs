@@ -6,14 +6,10 @@ using System.Threading.Tasks;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>When a value was made, which decides whether a later change has outdated it.</summary>
-/// <param name="Index">The state of that time. A snapshot replaces it.</param>
-/// <param name="Position">Its position then.</param>
+/// <param name="Watch">Null for a write that holds whatever has changed.</param>
 /// <param name="Tags">The value's tags.</param>
 /// <param name="Ticket">Orders the calls of this process.</param>
-internal readonly record struct ValueOrigin(HybridIndex Index, long Position, string[] Tags, long Ticket)
-{
-    internal bool IsCurrent(string key, HybridIndex now) => now == Index && !now.MayHaveChanged(key, Tags, Position);
-}
+internal readonly record struct ValueOrigin(ChangeWatch? Watch, string[] Tags, long Ticket);
 
 /// <summary>One call of a factory, which concurrent misses share. It is cancelled when all of them are.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and the factory may keep its token")]
@@ -32,8 +28,8 @@ internal sealed class FactoryRun(ValueOrigin origin)
 
     internal TaskCompletionSource<HybridItem> Result { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    internal bool Serves(string key, in ValueOrigin call, bool isFresh) =>
-        origin.Ticket > call.Ticket || (isFresh && IsTracked && origin.IsCurrent(key, call.Index));
+    internal bool Serves(long ticket, HybridIndex index, bool isFresh) =>
+        origin.Ticket > ticket || (isFresh && IsTracked && origin.Watch!.IsCurrent(index));
 
     internal bool TryJoin()
     {

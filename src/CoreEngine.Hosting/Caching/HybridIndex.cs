@@ -18,20 +18,26 @@ internal sealed class HybridIndex
     /// <summary>The tag that every entry has.</summary>
     internal const string Wildcard = "*";
     internal const int ChangesBytes = (Slots + 1) * sizeof(long);
+    internal const int RecordBytes = 160;
 
     private const int Slots = 65_536;
-    private const int RecordBytes = 160;
 
     private readonly ConcurrentDictionary<string, HybridItem> _items = new(StringComparer.Ordinal);
     private readonly Dictionary<string, CacheTag> _tags = new(StringComparer.Ordinal);
 
-    /// <summary>By hash, the position of the last change; the wildcard has the last slot. Its size is fixed, and a
-    /// collision only keeps one result of a factory from being stored.</summary>
+    /// <summary>By hash, the position of the last change; the wildcard has the last slot. Its size is fixed, so a
+    /// collision refuses a factory's result, which its writer then repeats.</summary>
     private readonly long[] _changes = new long[Slots + 1];
+
+    /// <summary>Not replicated: what this process's running factories and local entries depend on.</summary>
+    private readonly Dictionary<(string Text, bool IsTag), WatchedName> _watched = [];
+    private readonly Lock _watchGate = new();
     private long _position;
 
     /// <summary>The number of unconditional writes and removals in the log so far.</summary>
     internal long Position => Volatile.Read(ref _position);
+
+    internal int WatchedNames => _watched.Count;
 
     internal HybridItem? Find(string key) =>
         _items.TryGetValue(key, out HybridItem? item) && !item.IsRemovedAt(long.MaxValue) ? item : null;
@@ -63,8 +69,52 @@ internal sealed class HybridIndex
         return !MayHaveChanged(key, header.Tags, header.Since);
     }
 
-    internal void RecordChange(string name, bool isTag = false) =>
-        Volatile.Write(ref SlotOf(name, isTag), Interlocked.Increment(ref _position));
+    /// <summary>Publishes the position last, so that a reader of it finds all changes up to it in the watches.
+    /// </summary>
+    internal void RecordChange(string name, bool isTag = false)
+    {
+        lock (_watchGate)
+        {
+            long next = _position + 1;
+            if (_watched.TryGetValue((name, isTag), out WatchedName? watched))
+            {
+                Volatile.Write(ref watched.ChangedAt, next);
+            }
+
+            Volatile.Write(ref SlotOf(name, isTag), next);
+            Volatile.Write(ref _position, next);
+        }
+    }
+
+    internal ChangeWatch Watch(string key, string[] tags)
+    {
+        lock (_watchGate)
+        {
+            return new(this, _position, [Hold(key, false), Hold(Wildcard, true), .. tags.Select(it => Hold(it, true))]);
+        }
+
+        WatchedName Hold(string text, bool isTag)
+        {
+            WatchedName name =
+                CollectionsMarshal.GetValueRefOrAddDefault(_watched, (text, isTag), out _) ??= new((text, isTag));
+            name.Watches++;
+            return name;
+        }
+    }
+
+    internal void Unwatch(WatchedName[] names)
+    {
+        lock (_watchGate)
+        {
+            foreach (WatchedName name in names)
+            {
+                if (--name.Watches == 0)
+                {
+                    _ = _watched.Remove(name.Id);
+                }
+            }
+        }
+    }
 
     internal void RemoveTag(string name)
     {

@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
@@ -25,6 +26,7 @@ internal sealed class HybridStore(
 {
     private const Flags NoReads = Flags.DisableLocalCacheRead | Flags.DisableDistributedCacheRead;
     private const string Consequence = "runs its factories and stores nothing";
+    private const int FillAttemptsMax = 4;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
 
@@ -46,15 +48,14 @@ internal sealed class HybridStore(
     internal bool ReadsLocally =>
         _level.Level == ReadLevel.Local && group is { Fault: null, HasLeft: false } && _quorum.HasFormed;
 
-    private HybridIndex Index => machine.Table.Hybrid!;
+    internal HybridIndex Index => machine.Table.Hybrid!;
 
     public void Dispose() => _local.Dispose();
 
-    internal ValueOrigin OriginOf(string[] tags)
-    {
-        HybridIndex index = Index;
-        return new(index, index.Position, tags, Interlocked.Increment(ref _tickets));
-    }
+    internal long NextTicket() => Interlocked.Increment(ref _tickets);
+
+    [SuppressMessage("Reliability", "CA2000", Justification = "the caller disposes the watch")]
+    internal ValueOrigin OriginOf(string key, string[] tags) => new(Index.Watch(key, tags), tags, NextTicket());
 
     /// <summary>Waits until the replica is as fresh as the read level demands. False if it cannot be.</summary>
     internal async ValueTask<bool> CatchUpAsync(CancellationToken token)
@@ -99,7 +100,7 @@ internal sealed class HybridStore(
     internal HybridItem? Find(string key, Flags flags)
     {
         if (_hasLocal && (flags & Flags.DisableLocalCacheRead) == 0
-            && _local.Get<HybridWrite>(key) is { } local && local.Origin.IsCurrent(key, Index))
+            && _local.Get<HybridWrite>(key) is { } local && local.Origin.Watch!.IsCurrent(Index))
         {
             return local.Item;
         }
@@ -122,7 +123,15 @@ internal sealed class HybridStore(
         {
             Relative = (long)Math.Ceiling(write.Expiration.TotalMilliseconds),
         };
-        await ChangeAsync(set, write.Bytes, token).ConfigureAwait(false);
+        if (write.Origin.Watch is null)
+        {
+            await ChangeAsync(set, write.Bytes, token).ConfigureAwait(false);
+        }
+        else if (!await TrySetIfCurrentAsync(set, write, token).ConfigureAwait(false))
+        {
+            return;
+        }
+
         lock (_localGate)
         {
             if (_local.Get<HybridWrite>(write.Key)?.Origin.Ticket < write.Origin.Ticket)
@@ -133,7 +142,7 @@ internal sealed class HybridStore(
 
         // The writer's own immutable instance is reused, as in the framework.
         if (write.Item.Shared is { } shared && !write.Flags.HasFlag(Flags.DisableLocalCacheWrite)
-            && Index.Find(write.Key) is { IsNull: false } item && item.Bytes.Span.SequenceEqual(write.Item.Bytes.Span))
+            && FindStored(write) is { } item)
         {
             item.Shared ??= shared;
         }
@@ -151,6 +160,7 @@ internal sealed class HybridStore(
 
         async Task TrySetAsync()
         {
+            using ChangeWatch watch = write.Origin.Watch!.Share();
             try
             {
                 await SetAsync(write, CancellationToken.None).ConfigureAwait(false);
@@ -175,6 +185,38 @@ internal sealed class HybridStore(
             monitor.EndOutage();
         }
     }
+
+    /// <summary>The watch vouches for the value up to this replica's position. The group checks the changes after it,
+    /// but only by their hashes, so it may refuse a value that is still current.</summary>
+    /// <returns>False if the value is outdated, or has become a local entry.</returns>
+    private async Task<bool> TrySetIfCurrentAsync(CacheCommand set, HybridWrite write, CancellationToken token)
+    {
+        for (int attempts = 0; ; attempts++)
+        {
+            HybridIndex index = Index;
+            long since = index.Position;
+            if (!write.Origin.Watch!.IsCurrent(index))
+            {
+                return false;
+            }
+
+            if (attempts == FillAttemptsMax)
+            {
+                SetLocal(write);
+                return false;
+            }
+
+            await ChangeAsync(set, HybridValue.WithSince(write.Bytes.Span, since), token).ConfigureAwait(false);
+            if (!index.MayHaveChanged(write.Key, write.Origin.Tags, since) || FindStored(write) is not null)
+            {
+                return true;
+            }
+        }
+    }
+
+    private HybridItem? FindStored(HybridWrite write) =>
+        Index.Find(write.Key) is { } item && item.Deadline > client.LogTime && item.IsNull == write.Item.IsNull
+        && item.Bytes.Span.SequenceEqual(write.Item.Bytes.Span) ? item : null;
 
     /// <summary>Waits for a group that is about to form. One that a rolling release adds may need this instance to
     /// start first, so nothing waits for that.</summary>
@@ -220,11 +262,15 @@ internal sealed class HybridStore(
                 return;
             }
 
-            _ = _local.Set(write.Key, write, new MemoryCacheEntryOptions
+            long watchBytes = (write.Origin.Tags.Length + 1) * HybridIndex.RecordBytes;
+            var entry = new MemoryCacheEntryOptions
             {
                 AbsoluteExpirationRelativeToNow = TimeSpan.FromDays(double.Min(write.Expiration.TotalDays, 36_500)),
-                Size = 2 * CacheEntry.SizeOf(write.Key, write.Bytes.Length),
-            });
+                Size = (2 * CacheEntry.SizeOf(write.Key, write.Bytes.Length)) + watchBytes,
+            };
+            _ = entry.RegisterPostEvictionCallback(
+                static (_, _, _, watch) => ((ChangeWatch)watch!).Dispose(), write.Origin.Watch!.Share());
+            _ = _local.Set(write.Key, write, entry);
         }
     }
 

@@ -6,7 +6,8 @@ namespace CoreEngine.Hosting.Caching;
 
 /// <summary>What precedes the serialized value in a hybrid cache. The format is stored: see docs/internals/cache.md.
 /// </summary>
-/// <param name="Since">The position at which the value's factory began, or <see cref="Unconditional"/>.</param>
+/// <param name="Since">A position up to which the value is known to be current, or <see cref="Unconditional"/>.
+/// </param>
 /// <param name="Tags">The entry's tags.</param>
 /// <param name="IsNull">The value is null, which serializers need not support.</param>
 internal readonly record struct HybridValue(long Since, string[] Tags, bool IsNull)
@@ -42,6 +43,14 @@ internal readonly record struct HybridValue(long Since, string[] Tags, bool IsNu
 
         header = new(ReadInt64LittleEndian(bytes), tags, IsNull: bytes[8] == 1);
         return true;
+    }
+
+    /// <summary>Copies a whole value, with another position.</summary>
+    internal static byte[] WithSince(ReadOnlySpan<byte> bytes, long since)
+    {
+        byte[] copy = bytes.ToArray();
+        WriteInt64LittleEndian(copy, since);
+        return copy;
     }
 
     internal void Write(IBufferWriter<byte> writer)

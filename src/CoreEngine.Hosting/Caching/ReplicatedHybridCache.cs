@@ -61,15 +61,17 @@ internal sealed class ReplicatedHybridCache(
             _ = await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        ValueOrigin origin = store.OriginOf(Checked(tags));
-        HybridWrite write = Serialize(key, value, origin, HybridValue.Unconditional, options);
+        var origin = new ValueOrigin(Watch: null, Checked(tags), store.NextTicket());
+        HybridWrite write = Serialize(key, value, origin, options);
         if (write.Flags != FlagsOf(options))
         {
             // The value is too large to share, and the one that it replaces must not stay.
             await RemoveAsync(key, cancellationToken).ConfigureAwait(false);
-            write = write with { Origin = store.OriginOf(origin.Tags) };
         }
 
+        bool isLocal = write.Flags.HasFlag(Flags.DisableDistributedCacheWrite);
+        using ChangeWatch? watch = isLocal ? store.Index.Watch(key, origin.Tags) : null;
+        write = isLocal ? write with { Origin = origin with { Watch = watch } } : write;
         await store.SetAsync(write, cancellationToken).ConfigureAwait(false);
     }
 
@@ -194,7 +196,7 @@ internal sealed class ReplicatedHybridCache(
     private async Task<(FactoryRun? Run, bool IsOwn)> JoinAsync(
         (string Key, Flags Flags, Type) id, string[] tags, bool isFresh, HybridItem? seen, CancellationToken token)
     {
-        ValueOrigin call = store.OriginOf(tags);
+        long ticket = store.NextTicket();
         for (bool mayWait = !isFresh; ; mayWait = false)
         {
             FactoryRun? run;
@@ -206,14 +208,14 @@ internal sealed class ReplicatedHybridCache(
                 }
 
                 run = _runs.GetValueOrDefault(id);
-                if (run is not null && run.Serves(id.Key, call, isFresh) && run.TryJoin())
+                if (run is not null && run.Serves(ticket, store.Index, isFresh) && run.TryJoin())
                 {
                     return (run, false);
                 }
 
                 if (!mayWait || run is null)
                 {
-                    return (_runs[id] = new FactoryRun(store.OriginOf(tags)) { IsTracked = isFresh }, true);
+                    return (_runs[id] = new FactoryRun(store.OriginOf(id.Key, tags)) { IsTracked = isFresh }, true);
                 }
             }
 
@@ -242,12 +244,13 @@ internal sealed class ReplicatedHybridCache(
             }
         }
 
+        run.Origin.Watch!.Dispose();
         run.Result.SetFromTask(result);
 
         async Task<HybridItem> CreateAsync()
         {
             T value = await factory(state, run.Token).ConfigureAwait(false);
-            HybridWrite write = Serialize(key, value, run.Origin, run.Origin.Position, options);
+            HybridWrite write = Serialize(key, value, run.Origin, options);
 
             // An abandoned factory may have returned a part, and another run may have taken its place.
             if (run.IsTracked && !run.Token.IsCancellationRequested)
@@ -297,10 +300,10 @@ internal sealed class ReplicatedHybridCache(
         return value;
     }
 
-    private HybridWrite Serialize<T>(string key, T value, ValueOrigin origin, long since, HybridCacheEntryOptions? own)
+    private HybridWrite Serialize<T>(string key, T value, ValueOrigin origin, HybridCacheEntryOptions? own)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        new HybridValue(since, origin.Tags, value is null).Write(bytes);
+        new HybridValue(HybridValue.Unconditional, origin.Tags, value is null).Write(bytes);
         int start = bytes.WrittenCount;
         if (value is not null)
         {

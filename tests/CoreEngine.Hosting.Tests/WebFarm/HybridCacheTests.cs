@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Caching;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Internal;
@@ -128,6 +129,51 @@ public sealed class HybridCacheTests
         }
     }
 
+    [SimulatedFact]
+    public async Task Writes_to_a_key_in_the_same_slot_neither_rerun_a_factory_nor_discard_a_local_entry()
+    {
+        await using Instances farm = await Instances.StartAsync(3);
+        var local = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCache };
+        await farm.Cache(1).SetAsync("local", "kept", local);
+        var slow = new SlowFactory();
+        Task<string> first = farm.Cache(1).GetOrCreateAsync("report", slow.RunAsync).AsTask();
+        await UntilAsync(() => slow.Runs == 1);
+        await farm.Cache(2).SetAsync(CollidingWith("report"), 1);
+        await farm.Cache(2).RemoveAsync(CollidingWith("local"));
+        Task<string> second = GetAsync(farm.Cache(1), "report", "again").AsTask();
+        await Ambient.Delay(100);
+        slow.SetResult("once");
+        Assert.Equal(["once", "once"], await Task.WhenAll(first, second));
+        Assert.Equal("once", await GetAsync(farm.Cache(3), "report", "again"));
+        Assert.Equal("kept", await GetAsync(farm.Cache(1), "local", "missing"));
+
+        await farm.Cache(2).RemoveAsync("local");
+        Assert.Equal("missing", await GetAsync(farm.Cache(1), "local", "missing"));
+        HybridIndex index = farm.Hosts[1].GetRequiredService<HybridStore>().Index;
+        await UntilAsync(() => index.WatchedNames == 0);
+    }
+
+    [SimulatedFact]
+    public async Task A_result_is_kept_although_a_key_in_the_same_slot_changes_all_the_time()
+    {
+        await using Instances farm = await Instances.StartAsync(3);
+        string hot = CollidingWith("report");
+        using var stop = new CancellationTokenSource();
+        Task writing = Task.WhenAll(Enumerable.Range(0, 6).Select(async i =>
+        {
+            while (!stop.IsCancellationRequested)
+            {
+                await farm.Cache((i % 3) + 1).SetAsync(hot, i);
+            }
+        }));
+        Assert.Equal("once", await GetAsync(farm.Cache(1), "report", "once"));
+        Assert.Equal("once", await GetAsync(farm.Cache(1), "report", "again"));
+        await farm.Cache(2).RemoveByTagAsync("tag");
+        Assert.Equal("new", await GetAsync(farm.Cache(1), "report", "new"));
+        await stop.CancelAsync();
+        await writing;
+    }
+
     [Fact]
     public async Task Concurrent_misses_share_a_factory_until_the_last_caller_cancels()
     {
@@ -200,6 +246,14 @@ public sealed class HybridCacheTests
 
     internal static ValueTask<T> GetAsync<T>(HybridCache cache, string key, T made) =>
         cache.GetOrCreateAsync<T>(key, _ => new(made), tags: ["tag"]);
+
+    private static string CollidingWith(string key)
+    {
+        var index = new HybridIndex();
+        index.RecordChange(key);
+        return Enumerable.Range(0, int.MaxValue).Select(static i => $"{i}")
+            .First(other => index.MayHaveChanged(other, [], since: 0));
+    }
 
     private sealed class SlowFactory : TaskCompletionSource<string>
     {

@@ -60,12 +60,15 @@ public static class WebFarmExtensions
         if (services.All(static it => it.ServiceType != typeof(BucketMachine)))
         {
             builder.AddOwnGroup(RateLimitGroup, static () => new BucketMachine());
+            services.AddSingleton(static all => new PoolSwitch(all.GetRequiredService<Engine>(), BucketsOf(all)))
+                .AddHostedService(static all => all.GetRequiredService<PoolSwitch>());
         }
 
         var monitor = ServiceMonitor.Register(services, policyName, "coreengine.ratelimit.requests");
         services.AddKeyedSingleton<PartitionedRateLimiter<string>>(policyName, (all, _) => new SharedLimiter(
             all.GetRequiredService<Engine>(),
-            all.GetRequiredKeyedService<Group>(RateLimitGroup).As<BucketMachine>(),
+            BucketsOf(all),
+            all.GetRequiredService<PoolSwitch>(),
             policyName,
             options,
             monitor(all)));
@@ -78,6 +81,9 @@ public static class WebFarmExtensions
             middleware.GlobalLimiter = middleware.GlobalLimiter is { } own ? new GlobalOnce(own, policyName) : null);
         return builder;
     }
+
+    private static IGroup<BucketMachine> BucketsOf(IServiceProvider services) =>
+        services.GetRequiredKeyedService<Group>(RateLimitGroup).As<BucketMachine>();
 
     private static void Check(RateLimitOptions options)
     {

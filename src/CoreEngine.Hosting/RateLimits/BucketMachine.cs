@@ -15,8 +15,10 @@ namespace CoreEngine.Hosting.RateLimits;
 internal sealed class BucketMachine : IStateMachine
 {
     private const byte Version = 1;
+    private const byte PoolsVersion = 2;
     private const int HeaderBytes = 13;
     private const int BucketBytes = 36;
+    private const int PooledBucketBytes = BucketBytes + sizeof(ulong);
 
     private readonly byte[] _reply = new byte[BucketRule.RequestsMax * sizeof(long)];
     private long _now;
@@ -45,22 +47,24 @@ internal sealed class BucketMachine : IStateMachine
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
         using Stream stream = reader.AsStream();
-        byte[] fields = new byte[BucketBytes];
+        byte[] fields = new byte[PooledBucketBytes];
         await stream.ReadExactlyAsync(fields.AsMemory(0, HeaderBytes), cancellationToken).ConfigureAwait(false);
-        if (fields[0] != Version)
+        if (fields[0] is not (Version or PoolsVersion))
         {
             throw new InvalidDataException($"The rate limits' snapshot has version {fields[0]}. Run a newer release.");
         }
 
+        Memory<byte> stored = fields.AsMemory(0, fields[0] == Version ? BucketBytes : PooledBucketBytes);
         Table = new BucketTable();
         Volatile.Write(ref _now, ReadInt64LittleEndian(fields.AsSpan(1)));
         for (int left = ReadInt32LittleEndian(fields.AsSpan(9)); left > 0; left--)
         {
-            await stream.ReadExactlyAsync(fields, cancellationToken).ConfigureAwait(false);
+            await stream.ReadExactlyAsync(stored, cancellationToken).ConfigureAwait(false);
             Table.Put(ReadUInt128LittleEndian(fields), new(
                 ReadInt32LittleEndian(fields.AsSpan(16)),
                 ReadInt64LittleEndian(fields.AsSpan(20)),
-                ReadInt64LittleEndian(fields.AsSpan(28))));
+                ReadInt64LittleEndian(fields.AsSpan(28)),
+                ReadUInt64LittleEndian(fields.AsSpan(BucketBytes))));
         }
     }
 
@@ -86,8 +90,9 @@ internal sealed class BucketMachine : IStateMachine
     {
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
         {
-            byte[] fields = new byte[BucketBytes];
-            fields[0] = Version;
+            bool hasPools = Array.Exists(buckets, static it => it.Value.Pool != 0);
+            byte[] fields = new byte[PooledBucketBytes];
+            fields[0] = hasPools ? PoolsVersion : Version;
             WriteInt64LittleEndian(fields.AsSpan(1), now);
             WriteInt32LittleEndian(fields.AsSpan(9), buckets.Length);
             await writer.WriteAsync(fields.AsMemory(0, HeaderBytes), cancellationToken).ConfigureAwait(false);
@@ -100,7 +105,8 @@ internal sealed class BucketMachine : IStateMachine
                     WriteInt32LittleEndian(fields.AsSpan(16), bucket.Tokens);
                     WriteInt64LittleEndian(fields.AsSpan(20), bucket.RefilledAt);
                     WriteInt64LittleEndian(fields.AsSpan(28), bucket.FullAt);
-                    writer.Write(fields);
+                    WriteUInt64LittleEndian(fields.AsSpan(BucketBytes), bucket.Pool);
+                    writer.Write(fields.AsSpan(0, hasPools ? PooledBucketBytes : BucketBytes));
                 }
 
                 await writer.FlushAsync(cancellationToken).ConfigureAwait(false);

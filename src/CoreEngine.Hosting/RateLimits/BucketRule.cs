@@ -4,7 +4,8 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace CoreEngine.Hosting.RateLimits;
 
 /// <summary>A bucket that is not full. Times are Unix milliseconds of log time.</summary>
-internal readonly record struct Bucket(int Tokens, long RefilledAt, long FullAt);
+/// <remarks>The pool is the one whose capacity it uses: its policy's hash, or 0 for the common one.</remarks>
+internal readonly record struct Bucket(int Tokens, long RefilledAt, long FullAt, ulong Pool = 0);
 
 /// <summary>A policy's arithmetic, and the start of its commands. The format is stored: see docs/internals/cache.md.
 /// </summary>
@@ -20,7 +21,13 @@ internal readonly record struct BucketRule(ulong Policy, int Limit, int Refill, 
     internal const long PeriodMsMax = 366 * TimeSpan.MillisecondsPerDay;
 
     private const byte Version = 1;
+    private const byte OwnPoolVersion = 2;
     private const long WaitMsMax = 1000 * PeriodMsMax;
+
+    /// <summary>Whether new buckets count against the policy's own capacity. 0.5.0 ignores such a command.</summary>
+    internal bool HasOwnPool { get; init; }
+
+    internal ulong Pool => HasOwnPool ? Policy : 0;
 
     internal bool IsValid => this is { Limit: > 0, Refill: > 0, PeriodMs: > 0 and <= PeriodMsMax };
 
@@ -28,7 +35,7 @@ internal readonly record struct BucketRule(ulong Policy, int Limit, int Refill, 
     {
         rule = default;
         requests = Math.DivRem(command.Length - Bytes, RequestBytes, out int rest);
-        if (requests is < 0 or > RequestsMax || rest != 0 || command[0] != Version)
+        if (requests is < 0 or > RequestsMax || rest != 0 || command[0] is not (Version or OwnPoolVersion))
         {
             return false;
         }
@@ -37,7 +44,10 @@ internal readonly record struct BucketRule(ulong Policy, int Limit, int Refill, 
             ReadUInt64LittleEndian(command[1..]),
             ReadInt32LittleEndian(command[9..]),
             ReadInt32LittleEndian(command[13..]),
-            ReadInt64LittleEndian(command[17..]));
+            ReadInt64LittleEndian(command[17..]))
+        {
+            HasOwnPool = command[0] == OwnPoolVersion,
+        };
         return rule.IsValid;
     }
 
@@ -50,7 +60,7 @@ internal readonly record struct BucketRule(ulong Policy, int Limit, int Refill, 
     internal byte[] Encode(ReadOnlySpan<(UInt128 Key, uint Permits)> requests)
     {
         byte[] command = new byte[Bytes + (requests.Length * RequestBytes)];
-        command[0] = Version;
+        command[0] = HasOwnPool ? OwnPoolVersion : Version;
         WriteUInt64LittleEndian(command.AsSpan(1), Policy);
         WriteInt32LittleEndian(command.AsSpan(9), Limit);
         WriteInt32LittleEndian(command.AsSpan(13), Refill);

@@ -1,25 +1,33 @@
 using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Hosting.RateLimits;
 
 /// <summary>The buckets that are not full. One thread changes it, and any may read it.</summary>
-/// <remarks>Evicting a bucket would reset its limit. So at the capacity, new keys share a fixed number of overflow
-/// buckets, and a key that later gets its own starts from what is left in the shared one.</remarks>
+/// <remarks>Evicting a bucket would reset its limit. So once a pool is at the capacity, new keys share a fixed number
+/// of overflow buckets, and a key that later gets its own starts from what is left in the shared one.</remarks>
 internal sealed class BucketTable(int capacity = 250_000)
 {
     private const int OverflowBuckets = 16_384;
-    private const int BytesPerBucket = 176;
+    private const int BytesPerBucket = 184;
 
     private readonly ConcurrentDictionary<UInt128, Bucket> _buckets = new();
     private readonly SortedSet<(long FullAt, UInt128 Key)> _byTime = [];
 
-    internal bool IsFull => _byTime.Count >= capacity;
+    /// <summary>The number of buckets in each pool that has any.</summary>
+    private readonly ConcurrentDictionary<ulong, int> _pools = new();
+
+    internal int CommonBuckets => _pools.GetValueOrDefault(0ul);
+
+    internal bool HasOwnPools => _pools.Any(static it => it.Key != 0);
 
     internal long MemoryBytes => (long)_byTime.Count * BytesPerBucket;
 
     internal ulong Digest { get; private set; }
+
+    internal bool IsFull(in BucketRule rule) => _pools.GetValueOrDefault(rule.Pool) >= capacity;
 
     internal KeyValuePair<UInt128, Bucket>[] Capture() => _buckets.ToArray();
 
@@ -41,17 +49,24 @@ internal sealed class BucketTable(int capacity = 250_000)
         long waitMs = rule.Take(ref bucket, permits, now);
         if (waitMs == 0 && permits > 0)
         {
-            Put(IsFull && !_buckets.ContainsKey(key) ? OverflowKey(rule, key) : key, bucket);
+            bool overflows = IsFull(rule) && !_buckets.ContainsKey(key);
+            Put(overflows ? OverflowKey(rule, key) : key, bucket with { Pool = rule.Pool });
         }
 
         return waitMs;
     }
 
+    /// <summary>A bucket stays in its first pool until it is forgotten.</summary>
     internal void Put(UInt128 key, Bucket bucket)
     {
         if (_buckets.TryGetValue(key, out Bucket old))
         {
             Digest ^= HashOf(key, old);
+            bucket = bucket with { Pool = old.Pool };
+        }
+        else
+        {
+            _pools[bucket.Pool] = _pools.GetValueOrDefault(bucket.Pool) + 1;
         }
 
         if (old.FullAt != bucket.FullAt)
@@ -68,7 +83,7 @@ internal sealed class BucketTable(int capacity = 250_000)
         new(rule.Policy, ulong.CreateTruncating(key) % OverflowBuckets);
 
     private static ulong HashOf(UInt128 key, Bucket bucket) =>
-        unchecked(((ulong)key | 1) * (ulong)((bucket.FullAt << 20) + bucket.Tokens));
+        unchecked(((ulong)key | 1) * (ulong)((bucket.FullAt << 20) + bucket.Tokens)) ^ bucket.Pool;
 
     /// <summary>Frees more buckets than a request can add, and few enough to bound its work.</summary>
     private void ForgetFull(long now)
@@ -78,6 +93,8 @@ internal sealed class BucketTable(int capacity = 250_000)
             _ = _byTime.Remove(first);
             _ = _buckets.TryRemove(first.Key, out Bucket bucket);
             Digest ^= HashOf(first.Key, bucket);
+            _pools[bucket.Pool]--;
+            _ = _pools.TryRemove(new(bucket.Pool, 0));
         }
     }
 }

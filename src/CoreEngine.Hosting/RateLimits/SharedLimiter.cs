@@ -27,6 +27,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 
     private readonly Engine _engine;
     private readonly IGroup<BucketMachine> _buckets;
+    private readonly PoolSwitch _pools;
     private readonly RateLimitOptions _options;
     private readonly ServiceMonitor _monitor;
     private readonly QuorumWatch _quorum;
@@ -40,9 +41,14 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     private long _rejected;
 
     internal SharedLimiter(
-        Engine engine, IGroup<BucketMachine> buckets, string name, RateLimitOptions options, ServiceMonitor monitor)
+        Engine engine,
+        IGroup<BucketMachine> buckets,
+        PoolSwitch pools,
+        string name,
+        RateLimitOptions options,
+        ServiceMonitor monitor)
     {
-        (_engine, _buckets, _options, _monitor) = (engine, buckets, options, monitor);
+        (_engine, _buckets, _pools, _options, _monitor) = (engine, buckets, pools, options, monitor);
         _quorum = new(engine, buckets.Group, monitor);
         _rule = RuleOf(name, options);
         using (ExecutionContext.SuppressFlow())
@@ -180,12 +186,13 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 
     private async Task DecideAsync(List<Request> batch)
     {
+        BucketRule rule = _rule with { HasOwnPool = _pools.IsOn() };
         if (await _quorum.AskIfNewAsync().ConfigureAwait(false) is not null)
         {
             _monitor.Warn("grants a local share of its limit until every replica has added it", affectsHealth: false);
             GrantLocalShare(batch);
         }
-        else if (await TryCommitAsync(batch.FindAll(static it => it.WaitMs == 0)).ConfigureAwait(false))
+        else if (await TryCommitAsync(rule, batch.FindAll(static it => it.WaitMs == 0)).ConfigureAwait(false))
         {
             batch.ForEach(request => request.SetResult(Counted(Permit.Of(request.WaitMs))));
         }
@@ -198,7 +205,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
             batch.ForEach(request => request.SetResult(Counted(Permit.NoQuorum)));
         }
 
-        if (Table.IsFull)
+        if (Table.IsFull(rule))
         {
             _monitor.Warn("has too many partitions, so new ones share buckets. Use fewer keys or a faster refill");
         }
@@ -217,10 +224,10 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 
     /// <summary>A repeat after an unknown outcome may take the tokens twice, but never grants twice.</summary>
     /// <returns>False without a quorum.</returns>
-    private async Task<bool> TryCommitAsync(List<Request> batch)
+    private async Task<bool> TryCommitAsync(BucketRule rule, List<Request> batch)
     {
         Group group = _buckets.Group;
-        byte[] command = _rule.Encode([.. batch.Select(static it => (it.Key, it.Permits))]);
+        byte[] command = rule.Encode([.. batch.Select(static it => (it.Key, it.Permits))]);
         var call = new CacheCall { Start = Ambient.Time.GetTimestamp(), Timeout = _options.Timeout };
         while (batch.Count > 0 && !_quorum.IsDown)
         {

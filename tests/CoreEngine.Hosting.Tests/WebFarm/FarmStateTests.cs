@@ -36,6 +36,28 @@ public sealed class FarmStateTests
     public Task Restored_buckets_continue_alike() => CompareAsync(() => new BucketMachine(), (machine, random, i) =>
         Assert.Equal(8, machine.Apply(Rule.Encode([((uint)random.Next(100), (uint)random.Next(11))]), i).Length));
 
+    [SimulatedFact]
+    public Task Restored_pools_continue_alike() => CompareAsync(() => new BucketMachine(), (machine, random, i) =>
+    {
+        BucketRule rule = Rule with { Policy = (uint)random.Next(1, 3), HasOwnPool = i > 200 && i % 3 != 0 };
+        Assert.Equal(8, machine.Apply(rule.Encode([((uint)random.Next(100), (uint)random.Next(11))]), i).Length);
+    });
+
+    [Fact]
+    public void A_full_pool_makes_no_other_policy_share_buckets()
+    {
+        var table = new BucketTable(capacity: 100);
+        BucketRule flooded = Rule with { HasOwnPool = true }, other = flooded with { Policy = 2 };
+        Assert.All(Enumerable.Range(1, 200), key => Assert.Equal(0, table.Take(Rule, (uint)key, 1, 1000)));
+        Assert.All(Enumerable.Range(201, 200), key => Assert.Equal(0, table.Take(flooded, (uint)key, 1, 1000)));
+        Assert.Equal((true, true, false), (table.IsFull(Rule), table.IsFull(flooded), table.IsFull(other)));
+
+        // These keys have the same overflow bucket.
+        Assert.All(Enumerable.Range(1, 100), i => Assert.Equal(0, table.Take(other, (uint)i << 14, 10, 1000)));
+        Assert.All(Enumerable.Range(0, 40), _ => table.Take(Rule, 0, 0, 2000));
+        Assert.Equal((0, false, 0ul), (table.CommonBuckets, table.HasOwnPools, table.Digest));
+    }
+
     /// <summary>The framework's manual refill is proportional to real time, so the test stands in for its timer.
     /// </summary>
     [Theory]

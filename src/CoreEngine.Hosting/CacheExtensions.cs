@@ -1,16 +1,20 @@
 using System;
 using CoreEngine.Hosting.Caching;
 using CoreEngine.Hosting.Farm;
+using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace CoreEngine.Hosting;
 
 /// <summary>Registers caches.</summary>
 public static class CacheExtensions
 {
+    private const long SizeLimitMin = 64 * 1024;
+
     /// <summary>Adds a replicated cache, which sessions and <c>HybridCache</c> then use. Inject it as
     /// <see cref="IDistributedCache"/> or <see cref="IBufferDistributedCache"/>, with its name as the service key if
     /// there are several.</summary>
@@ -28,7 +32,7 @@ public static class CacheExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         options ??= new CacheOptions();
-        Func<IServiceProvider, CacheClient> client = AddClient(builder, name, options);
+        Func<IServiceProvider, CacheClient> client = AddClient(builder, name, Checked(options));
         configure ??= static group => group;
         builder.AddGroup<CacheMachine>(name, group => configure(group with { NotifyFollowersEagerly = true }));
         builder.Add<IBufferDistributedCache>(name, services => new ReplicatedCache(client(services), options));
@@ -53,7 +57,56 @@ public static class CacheExtensions
         HybridCacheEntryOptions? defaultEntryOptions = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        options ??= new CacheOptions();
+        Func<IServiceProvider, ServiceMonitor> monitor = AddStore(builder, name, Checked(options ?? new()));
+        builder.Add<HybridCache>(name, all => new ReplicatedHybridCache(
+            all.GetRequiredKeyedService<HybridStore>(name),
+            HybridSettings.Read(all, defaultEntryOptions),
+            monitor(all),
+            all));
+        return builder;
+    }
+
+    /// <summary>Adds output caching with a store that all instances share. Once <c>EvictByTagAsync</c> has returned, no
+    /// instance serves a response that was stored with that tag. Call <c>UseOutputCache</c> as usual.</summary>
+    /// <param name="builder">The hosted engine.</param>
+    /// <param name="name">The group's permanent name, equal on all replicas, which no other cache has had.</param>
+    /// <param name="options">The settings, or null for the defaults with <see cref="OutputCacheOptions.SizeLimit"/>.
+    /// </param>
+    /// <exception cref="ArgumentException">The name is empty or taken, or a setting is out of range.</exception>
+    public static CoreEngineBuilder AddOutputCache(
+        this CoreEngineBuilder builder, string name = "output-cache", CacheOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        Func<IServiceProvider, ServiceMonitor> monitor =
+            AddStore(builder, name, options is null ? OfFramework : Checked(options));
+        builder.Services.AddOutputCache();
+        builder.Add<IOutputCacheStore>(
+            name, all => new ReplicatedOutputCache(all.GetRequiredKeyedService<HybridStore>(name), monitor(all)));
+        return builder;
+
+        static CacheOptions OfFramework(IServiceProvider all) => new()
+        {
+            SizeLimit = long.Max(all.GetRequiredService<IOptions<OutputCacheOptions>>().Value.SizeLimit, SizeLimitMin),
+        };
+    }
+
+    private static Func<IServiceProvider, CacheOptions> Checked(CacheOptions options)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(options.SizeLimit, SizeLimitMin);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Timeout, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.Timeout, TimeSpan.FromMinutes(1));
+        if (options.Read.Level is ReadLevel.Lease or ReadLevel.AtLeast or ReadLevel.AsOf)
+        {
+            throw new ArgumentException(
+                $"A cache cannot read at {options.Read}. Use a linearizable, stale or local read.", nameof(options));
+        }
+
+        return _ => options;
+    }
+
+    private static Func<IServiceProvider, ServiceMonitor> AddStore(
+        CoreEngineBuilder builder, string name, Func<IServiceProvider, CacheOptions> options)
+    {
         Func<IServiceProvider, CacheClient> client = AddClient(builder, name, options);
         builder.AddOwnGroup(name, static () => new CacheMachine(isHybrid: true));
         var monitor = ServiceMonitor.Register(builder.Services, name, "coreengine.cache.requests");
@@ -63,34 +116,20 @@ public static class CacheExtensions
             all.GetRequiredKeyedService<CacheMachine>(name),
             client(all),
             all.GetRequiredKeyedService<Formation>(name),
-            options,
+            options(all),
             monitor(all)));
-        builder.Add<HybridCache>(name, all => new ReplicatedHybridCache(
-            all.GetRequiredKeyedService<HybridStore>(name),
-            HybridSettings.Read(all, defaultEntryOptions),
-            monitor(all),
-            all));
-        return builder;
+        return monitor;
     }
 
     private static Func<IServiceProvider, CacheClient> AddClient(
-        CoreEngineBuilder builder, string name, CacheOptions options)
+        CoreEngineBuilder builder, string name, Func<IServiceProvider, CacheOptions> options)
     {
         builder.RequireUnused(name);
-        ArgumentOutOfRangeException.ThrowIfLessThan(options.SizeLimit, 64 * 1024);
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Timeout, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.Timeout, TimeSpan.FromMinutes(1));
-        if (options.Read.Level is ReadLevel.Lease or ReadLevel.AtLeast or ReadLevel.AsOf)
-        {
-            throw new ArgumentException(
-                $"A cache cannot read at {options.Read}. Use a linearizable, stale or local read.", nameof(options));
-        }
-
         builder.Add(name, services => new Formation(services, services.GetRequiredKeyedService<Group>(name)));
         builder.Add(name, services => new CacheClient(
             services.GetRequiredKeyedService<Group>(name),
             services.GetRequiredKeyedService<CacheMachine>(name),
-            options,
+            options(services),
             services.GetRequiredKeyedService<Formation>(name)));
         builder.Services.AddSingleton<IHostedService>(Client);
         return Client;

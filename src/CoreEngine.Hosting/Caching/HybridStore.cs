@@ -25,7 +25,7 @@ internal sealed class HybridStore(
     ServiceMonitor monitor) : IDisposable
 {
     private const Flags NoReads = Flags.DisableLocalCacheRead | Flags.DisableDistributedCacheRead;
-    private const string Consequence = "runs its factories and stores nothing";
+    private const string Consequence = "runs its factories or endpoints and stores nothing";
     private const int FillAttemptsMax = 4;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
@@ -171,7 +171,7 @@ internal sealed class HybridStore(
             }
             catch (Exception error) when (error is ArgumentException or InvalidOperationException)
             {
-                monitor.Warn($"did not store a factory's result. {error.Message}");
+                monitor.Warn($"did not store a result. {error.Message}");
             }
         }
     }

@@ -1,0 +1,75 @@
+using System;
+using System.Buffers;
+using System.Linq;
+using System.Security.Cryptography;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Hosting.Farm;
+using Microsoft.AspNetCore.OutputCaching;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>The output cache's store, on a <see cref="HybridStore"/>. Only an eviction fails without a quorum.
+/// </summary>
+internal sealed class ReplicatedOutputCache(HybridStore store, ServiceMonitor monitor) : IOutputCacheStore
+{
+    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        bool isFresh = await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        HybridItem? item = isFresh ? store.Find(NameOf(key), default) : null;
+        monitor.Count(item is not null ? "hit" : isFresh ? "miss" : "bypass");
+        return item?.Bytes.ToArray();
+    }
+
+    public async ValueTask SetAsync(
+        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        ArgumentNullException.ThrowIfNull(value);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(validFor, TimeSpan.Zero);
+        string[] names = [.. (tags ?? []).Distinct()
+            .Select(tag => NameOf(tag ?? throw new ArgumentException("A tag is null.", nameof(tags))))];
+        if (names.Length > HybridValue.TagsMax)
+        {
+            monitor.Warn($"did not store a response with {names.Length} tags. The limit is {HybridValue.TagsMax}");
+            return;
+        }
+
+        // An earlier eviction that arrived later would outdate the response.
+        if (!await store.CatchUpAsync(cancellationToken).ConfigureAwait(false))
+        {
+            return;
+        }
+
+        var bytes = new ArrayBufferWriter<byte>();
+        new HybridValue(HybridValue.Unconditional, names, IsNull: false).Write(bytes);
+        bytes.Write(value);
+        var item = new HybridItem(bytes.WrittenMemory[^value.Length..], isNull: false);
+
+        // The write may outlast this call. Its watch keeps it from undoing an eviction that follows.
+        key = NameOf(key);
+        ValueOrigin origin = store.OriginOf(key, names);
+        using ChangeWatch? watch = origin.Watch;
+        await store.FillAsync(new(key, bytes.WrittenMemory, item, origin, default, validFor)).ConfigureAwait(false);
+    }
+
+    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(tag);
+        return new(store.ChangeAsync(new(CacheOperation.RemoveTag, NameOf(tag)), default, cancellationToken));
+    }
+
+    /// <summary>Any text is a key or tag here, even '*' or a very long address. The format is stored.</summary>
+    private static string NameOf(string text)
+    {
+        if (text.Length < CacheKey.LengthMax)
+        {
+            return $"={text}";
+        }
+
+        byte[] units = new byte[text.Length * sizeof(char)];
+        CacheKey.WriteText(text, units);
+        return $"#{Convert.ToHexString(SHA256.HashData(units))}";
+    }
+}

@@ -1,0 +1,110 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Net.Http;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.OutputCaching;
+using Microsoft.Extensions.DependencyInjection;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.WebFarm;
+
+public sealed class OutputCacheTests
+{
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
+    [SimulatedTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Seeded_calls_on_any_instance_give_the_frameworks_results(int size)
+    {
+        await using var hosts = new HostCluster(size, static engine => engine.AddOutputCache());
+        await hosts.StartAllAsync();
+        await using ServiceProvider framework =
+            new ServiceCollection().AddOptions().AddOutputCache().BuildServiceProvider();
+        Assert.Equal(await RunAsync(_ => framework), await RunAsync(i => hosts[(i % size) + 1]));
+
+        async Task<List<string?>> RunAsync(Func<int, IServiceProvider> servicesOf)
+        {
+            string[] names = ["a", "b", "", "*", new('x', 4095), new('x', 4096), new('x', 9000)];
+            var random = new Random(size);
+            List<string?> results = [];
+            for (int i = 0; i < 200; i++)
+            {
+                string key = names[random.Next(names.Length)];
+                string tag = names[random.Next(names.Length)];
+                if (random.Next(3) == 0)
+                {
+                    await StoreOf(servicesOf(i)).EvictByTagAsync(tag, default);
+                }
+
+                // As the middleware does. The framework forgets an entry's tags only later, so keys keep theirs.
+                byte[]? found = await StoreOf(servicesOf(i + 1)).GetAsync(key, default);
+                results.Add(found is null ? null : Convert.ToHexString(found));
+                if (found is null)
+                {
+                    string[] tags = [key, names[key.Length % 2], key];
+                    await StoreOf(servicesOf(i + 2)).SetAsync(key, [.. new byte[i % 2], (byte)i], tags, Hour, default);
+                }
+            }
+
+            return results;
+        }
+    }
+
+    [SimulatedFact]
+    public async Task Instances_share_responses_until_an_eviction_and_serve_without_a_quorum()
+    {
+        int renders = 0;
+        await using var hosts = new HostCluster(3, static engine => engine.AddOutputCache().Services.AddOutputCache())
+        {
+            Map = app =>
+            {
+                app.UseOutputCache();
+                app.MapGet("/", () => $"{++renders}").CacheOutput(static policy => policy.Tag("page").Expire(Hour));
+            },
+        };
+        await hosts.StartAllAsync();
+        Assert.Equal(["1", "1", "1"], [await GetAsync(1), await GetAsync(2), await GetAsync(3)]);
+        await StoreOf(hosts[2]).EvictByTagAsync("page", default);
+        Assert.Equal(["2", "2"], [await GetAsync(3), await GetAsync(1)]);
+
+        await hosts.StopAsync(2);
+        await hosts.StopAsync(3);
+        Assert.Equal(["3", "4"], [await GetAsync(1), await GetAsync(1)]);
+        await Assert.ThrowsAsync<TimeoutException>(() => StoreOf(hosts[1]).EvictByTagAsync("page", default).AsTask());
+
+        async Task<string> GetAsync(int id)
+        {
+            using HttpClient http = hosts.CreateClient(id);
+            return await http.GetStringAsync(new Uri("/", UriKind.Relative));
+        }
+    }
+
+    [SimulatedFact]
+    public async Task Responses_expire_and_those_beyond_a_limit_are_not_stored()
+    {
+        await using var hosts = new HostCluster(1, static engine =>
+        {
+            engine.Services.AddOutputCache(static it => it.SizeLimit = 100_000);
+            engine.AddOutputCache();
+        });
+        await hosts.StartAllAsync();
+        IOutputCacheStore store = StoreOf(hosts[1]);
+        await store.SetAsync("brief", [], null, TimeSpan.FromSeconds(1), default);
+        Assert.Empty((await store.GetAsync("brief", default))!);
+        await Ambient.Delay(1100);
+        await store.SetAsync("large", new byte[60_000], null, Hour, default);
+        await store.SetAsync("tagged", [1], [.. Enumerable.Range(0, 256).Select(static i => $"{i}")], Hour, default);
+        foreach (string key in (string[])["brief", "large", "tagged"])
+        {
+            Assert.Null(await store.GetAsync(key, default));
+        }
+
+        Assert.Matches("'output-cache' did not store", (await hosts.CheckAsync(1, "ready")).Description);
+    }
+
+    private static IOutputCacheStore StoreOf(IServiceProvider services) =>
+        services.GetRequiredService<IOutputCacheStore>();
+}

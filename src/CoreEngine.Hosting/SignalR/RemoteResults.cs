@@ -34,7 +34,7 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
                 .ConfigureAwait(false);
             return await result.ConfigureAwait(false) is [var payload]
                 ? Parse<T>(payload)
-                : throw new IOException($"Connection '{connectionId}' disconnected, or uses an unknown protocol.");
+                : throw new HubException($"Connection '{connectionId}' disconnected, or uses an unknown protocol.");
         }
         catch (OperationCanceledException error)
         {

@@ -60,7 +60,7 @@ public sealed class BackplaneTests
         await cancel.CancelAsync();
         await Assert.ThrowsAsync<HubException>(() => cancelled);
         await client.StopAsync();
-        await Assert.ThrowsAsync<IOException>(() => lost);
+        await Assert.ThrowsAsync<HubException>(() => lost);
     }
 
     [Fact]

@@ -18,7 +18,8 @@ public static class WebFarmExtensions
     private const string RateLimitGroup = "rate-limits";
 
     /// <summary>Sends the messages of all hubs to the clients of all instances, at most once and in each instance's
-    /// order. It stores nothing and needs no quorum. Call <c>AddSignalR</c> too, before or after this.</summary>
+    /// order. A send completes once the reachable instances have accepted it. The backplane stores nothing and needs no
+    /// quorum. Call <c>AddSignalR</c> too, before or after this.</summary>
     public static CoreEngineBuilder AddSignalRBackplane(this CoreEngineBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);

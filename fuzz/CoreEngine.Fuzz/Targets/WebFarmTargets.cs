@@ -17,9 +17,12 @@ internal static class WebFarmTargets
         new(
             "hub-envelopes",
             DecodeEnvelopes,
-            [new HubEnvelope(HubAction.SendToGroups, "Hub", ["a", "b"], ["c"], [new("json", new byte[3])]).Encode()]),
+            [Envelope, [.. EnvelopeParts.Split(Envelope, id: 1, partBytes: 10).SelectMany(static it => it)]]),
         new("rate-limit-command", ApplyRequests, [new BucketRule(1, 10, 2, 1000).Encode([(1, 6), (1, 6), (2, 0)])]),
     ];
+
+    private static byte[] Envelope =>
+        new HubEnvelope(HubAction.SendToGroups, "Hub", ["a", "b"], ["c"], [new("json", new byte[3])]).Encode();
 
     private static byte[] Encode(HybridValue header)
     {
@@ -45,6 +48,13 @@ internal static class WebFarmTargets
         foreach (byte[] encoded in envelopes.Select(static it => it.Encode()))
         {
             Invariant.Holds(HubEnvelope.ReadAll(encoded)!.Single().Encode().SequenceEqual(encoded));
+        }
+
+        var parts = new EnvelopeParts();
+        foreach (HubEnvelope next in envelopes)
+        {
+            bool isTaken = parts.TryJoin(next, out HubEnvelope? whole);
+            Invariant.Holds(next.Action == HubAction.Part || (isTaken && whole == next));
         }
 
         return true;

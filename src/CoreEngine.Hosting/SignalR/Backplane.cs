@@ -14,23 +14,34 @@ namespace CoreEngine.Hosting.SignalR;
 
 /// <summary>Carries the envelopes of all hubs between the instances: at most once, and in each sender's order.
 /// </summary>
-internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHostedService
+internal sealed class Backplane : IHostedLifecycleService
 {
     internal const string Call = "coreengine.signalr.1";
 
     internal static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>The sender's boot ID and the batch's sequence.</summary>
-    private const int HeaderBytes = 12;
     private const int PeersKeptMs = 100;
 
+    /// <summary>A peer that has been dialling this instance in vain pauses for up to a second between attempts.
+    /// </summary>
+    private const int FirstDialMs = 3000;
+
+    private readonly Engine _engine;
     private readonly ConcurrentDictionary<uint, PeerOutbox> _outboxes = new();
     private readonly ConcurrentDictionary<uint, Sender> _senders = new();
     private volatile PeerOutbox[] _peers = [];
     private long _peersExpireMs;
-    private long _sequence;
 
-    internal ServiceMonitor Monitor => monitor;
+    /// <summary>Consecutive messages mostly share their batches, and so the task that waits for those.</summary>
+    private volatile Wait _lastWait = new([], Task.CompletedTask);
+
+    internal Backplane(Engine engine, ServiceMonitor monitor)
+    {
+        (_engine, Monitor) = (engine, monitor);
+        _ = engine.Calls.Register(Call, (caller, batch, _) => new(Receive(caller, batch.Span)));
+    }
+
+    internal ServiceMonitor Monitor { get; }
 
     /// <summary>By name. Each takes the sender and an envelope, and returns whether it has the target.</summary>
     internal ConcurrentDictionary<string, Func<uint, HubEnvelope, bool>> Hubs { get; } = new();
@@ -41,7 +52,7 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
         {
             if (Ambient.TickCount >= Volatile.Read(ref _peersExpireMs))
             {
-                _peers = [.. Instances().Except([engine.Replica]).Select(OutboxOf)];
+                _peers = [.. Instances().Except([_engine.Replica]).Select(OutboxOf)];
                 Volatile.Write(ref _peersExpireMs, Ambient.TickCount + PeersKeptMs);
             }
 
@@ -49,38 +60,46 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
         }
     }
 
-    public Task StartAsync(CancellationToken cancellationToken)
+    /// <summary>Holds the start back until the running peers are connected, before any service sends or serves.
+    /// </summary>
+    public Task StartingAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(Peers.Select(static it => it.FlushAsync(FirstDialMs))).WaitAsync(cancellationToken);
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Lets the messages that nobody awaited leave, after all services and before the engine have stopped.
+    /// </summary>
+    public async Task StoppedAsync(CancellationToken cancellationToken) =>
+        await Task.WhenAll(_outboxes.Values.Where(static it => it.IsSending).Select(static it => it.FlushAsync()))
+            .WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    internal PeerOutbox OutboxOf(uint peer) => _outboxes.GetOrAdd(peer, id => new PeerOutbox(
+        id, _engine.Host.Loop.Shard.BootId, batch => _engine.Calls.CallAsync(id, Call, batch, Timeout), Monitor));
+
+    /// <summary>Queues a message for every peer before it returns.</summary>
+    /// <returns>Completes once the reachable ones have accepted it.</returns>
+    internal Task BroadcastAsync(byte[][] parts)
     {
-        _ = engine.Calls.Register(Call, (caller, batch, _) => new(Receive(caller, batch.Span)));
-        return Task.CompletedTask;
-    }
-
-    /// <summary>Lets the messages about closed connections leave before the engine stops.</summary>
-    public async Task StopAsync(CancellationToken cancellationToken) =>
-        await Task.WhenAll(_outboxes.Values.Select(static it => it.Sending))
-            .WaitAsync(TimeSpan.FromSeconds(1), Ambient.Time, cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
-    internal PeerOutbox OutboxOf(uint peer) =>
-        _outboxes.GetOrAdd(peer, id => new PeerOutbox(id, batch => SendAsync(id, batch.Span), monitor));
-
-    internal void Broadcast(HubEnvelope envelope)
-    {
-        byte[] bytes = envelope.Encode();
-        foreach (PeerOutbox peer in Peers)
+        PeerOutbox[] peers = Peers;
+        var batches = new Task[peers.Length];
+        for (int i = 0; i < peers.Length; i++)
         {
-            peer.Add(bytes);
+            batches[i] = peers[i].SendAsync(parts);
         }
-    }
 
-    /// <summary>Waits for a send's local writes, and for healthy peers that have a long backlog.</summary>
-    internal async Task PaceAsync(Task writes, CancellationToken token)
-    {
-        await writes.ConfigureAwait(false);
-        foreach (PeerOutbox peer in _peers)
+        Wait wait = _lastWait;
+        if (!batches.AsSpan().SequenceEqual(wait.Batches, ReferenceEqualityComparer.Instance))
         {
-            await peer.PaceAsync().WaitAsync(token).ConfigureAwait(false);
+            _lastWait = wait = new(batches, Task.WhenAll(batches));
         }
+
+        return wait.All;
     }
 
     /// <summary>Sends an envelope to whichever peer has its connection.</summary>
@@ -88,8 +107,8 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
     /// <exception cref="IOException">A peer that may have it did not answer.</exception>
     internal async Task<PeerOutbox?> SendToOwnerAsync(HubEnvelope envelope, CancellationToken token)
     {
-        byte[] bytes = envelope.Encode();
-        Dictionary<Task<bool?>, PeerOutbox> asked = Peers.ToDictionary(peer => peer.AskAsync(bytes));
+        byte[][] parts = EnvelopeParts.Split(envelope);
+        Dictionary<Task<bool?>, PeerOutbox> asked = Peers.ToDictionary(peer => peer.AskAsync(parts));
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(token);
         Ambient.CancelAfter(timeout, Timeout);
         try
@@ -115,21 +134,14 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
     /// </summary>
     private IEnumerable<uint> Instances()
     {
-        IEnumerable<uint> members = engine.Members.Select(static it => it.Replica);
-        var contacts = engine.Host.Roster.Rows is [] ? engine.Host.Loop.PeerMonitor!.Contacts : [];
+        IEnumerable<uint> members = _engine.Members.Select(static it => it.Replica);
+        var contacts = _engine.Host.Roster.Rows is [] ? _engine.Host.Loop.PeerMonitor!.Contacts : [];
         return members.Concat(contacts.Where(static it => it.IsReachable).Select(static it => it.Replica));
-    }
-
-    private Task<CallResult> SendAsync(uint peer, ReadOnlySpan<byte> envelopes)
-    {
-        byte[] batch = [.. new byte[HeaderBytes], .. envelopes];
-        BinaryPrimitives.WriteUInt32LittleEndian(batch, engine.Host.Loop.Shard.BootId);
-        BinaryPrimitives.WriteInt64LittleEndian(batch.AsSpan(sizeof(uint)), Interlocked.Increment(ref _sequence));
-        return engine.Calls.CallAsync(peer, Call, batch, Timeout);
     }
 
     private byte[] Receive(uint caller, ReadOnlySpan<byte> batch)
     {
+        const int HeaderBytes = PeerOutbox.HeaderBytes;
         if (batch.Length < HeaderBytes || HubEnvelope.ReadAll(batch[HeaderBytes..]) is not { } envelopes)
         {
             throw new InvalidDataException("the batch is malformed");
@@ -140,22 +152,32 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
         Sender sender = _senders.GetOrAdd(caller, static _ => new());
         lock (sender)
         {
-            // A batch whose call timed out or lost its connection can be handled after the next one.
+            // A batch whose call timed out or lost its connection can be handled after its repeat or the next one.
             if (bootId == sender.BootId && sequence <= sender.Sequence)
             {
                 return [];
             }
 
+            if (bootId != sender.BootId)
+            {
+                // The peer has just started, and may be a new one.
+                Volatile.Write(ref _peersExpireMs, 0);
+            }
+
             sender.BootId = bootId;
             sender.Sequence = sequence;
-            return [.. envelopes.Select(Deliver)];
+            return [.. envelopes.Select(it => Convert.ToByte(Deliver(it)))];
         }
 
-        byte Deliver(HubEnvelope it) => Convert.ToByte(Hubs.TryGetValue(it.Hub, out var hub) && hub(caller, it));
+        bool Deliver(HubEnvelope next) => sender.Parts.TryJoin(next, out HubEnvelope? whole)
+            && (whole is null || (Hubs.TryGetValue(whole.Hub, out var hub) && hub(caller, whole)));
     }
+
+    private sealed record Wait(Task[] Batches, Task All);
 
     private sealed class Sender
     {
+        internal readonly EnvelopeParts Parts = new();
         internal uint BootId;
         internal long Sequence;
     }

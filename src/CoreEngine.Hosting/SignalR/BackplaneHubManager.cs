@@ -67,17 +67,21 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
 
     public override Task SendAllExceptAsync(
         string methodName, object?[] args, Names excludedConnectionIds, CancellationToken cancellationToken) =>
-        SendAsync(HubAction.SendToAll, [""], excludedConnectionIds, new(methodName, args), cancellationToken);
+        SendAsync(HubAction.SendToAll, [""], excludedConnectionIds, new(methodName, args));
 
     public override Task SendConnectionAsync(
-        string connectionId, string methodName, object?[] args, CancellationToken cancellationToken) =>
-        IsLocal(connectionId)
-            ? base.SendConnectionAsync(connectionId, methodName, args, cancellationToken)
+        string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
+    {
+        return IsLocal(connectionId)
+            ? _clients.InTurnAsync(connectionId, Send, cancellationToken).Unwrap()
             : SendConnectionsAsync([connectionId], methodName, args, cancellationToken);
+
+        Task Send() => base.SendConnectionAsync(connectionId, methodName, args, cancellationToken);
+    }
 
     public override Task SendConnectionsAsync(
         Names connectionIds, string methodName, object?[] args, CancellationToken cancellationToken) =>
-        SendAsync(HubAction.SendToConnections, Distinct(connectionIds), [], new(methodName, args), cancellationToken);
+        SendAsync(HubAction.SendToConnections, Distinct(connectionIds), [], new(methodName, args));
 
     public override Task SendGroupAsync(
         string groupName, string methodName, object?[] args, CancellationToken cancellationToken) =>
@@ -89,11 +93,11 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
         object?[] args,
         Names excludedConnectionIds,
         CancellationToken cancellationToken) =>
-        SendAsync(HubAction.SendToGroups, [groupName], excludedConnectionIds, new(methodName, args), cancellationToken);
+        SendAsync(HubAction.SendToGroups, [groupName], excludedConnectionIds, new(methodName, args));
 
     public override Task SendGroupsAsync(
         Names groupNames, string methodName, object?[] args, CancellationToken cancellationToken) =>
-        SendAsync(HubAction.SendToGroups, groupNames, [], new(methodName, args), cancellationToken);
+        SendAsync(HubAction.SendToGroups, groupNames, [], new(methodName, args));
 
     public override Task SendUserAsync(
         string userId, string methodName, object?[] args, CancellationToken cancellationToken) =>
@@ -101,19 +105,21 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
 
     public override Task SendUsersAsync(
         Names userIds, string methodName, object?[] args, CancellationToken cancellationToken) =>
-        SendAsync(HubAction.SendToUsers, Distinct(userIds), [], new(methodName, args), cancellationToken);
+        SendAsync(HubAction.SendToUsers, Distinct(userIds), [], new(methodName, args));
 
     public override Task<T> InvokeConnectionAsync<T>(
         string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
     {
         if (IsLocal(connectionId))
         {
-            return base.InvokeConnectionAsync<T>(connectionId, methodName, args, cancellationToken);
+            return _clients.InTurnAsync(connectionId, Invoke, cancellationToken).Unwrap();
         }
 
         string id = $"{Ambient.NewGuid():n}";
         SerializedMessage[] payloads = Serialize(new(new InvocationMessage(id, methodName, args)));
         return _results.InvokeAsync<T>(connectionId, id, payloads, cancellationToken);
+
+        Task<T> Invoke() => base.InvokeConnectionAsync<T>(connectionId, methodName, args, cancellationToken);
     }
 
     public override Task SetConnectionResultAsync(string connectionId, CompletionMessage result)
@@ -137,15 +143,29 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
         return _clients.Find(connectionId) is not null;
     }
 
-    private SerializedMessage[] Serialize(SerializedHubMessage message) =>
-        Array.ConvertAll(_protocols, it => new SerializedMessage(it.Name, message.GetSerializedMessage(it)));
+    private SerializedMessage[] Serialize(SerializedHubMessage message)
+    {
+        var payloads = new SerializedMessage[_protocols.Length];
+        for (int i = 0; i < payloads.Length; i++)
+        {
+            payloads[i] = new(_protocols[i].Name, message.GetSerializedMessage(_protocols[i]));
+        }
 
-    private Task SendAsync(HubAction kind, Names names, Names excluded, InvocationMessage call, CancellationToken token)
+        return payloads;
+    }
+
+    /// <summary>Takes no token, as on Redis: a hub may send with that of a connection that has just closed.</summary>
+    private Task SendAsync(HubAction kind, Names names, Names excluded, InvocationMessage call)
     {
         var message = new SerializedHubMessage(call);
         var envelope = new HubEnvelope(kind, _hub, names, Distinct(excluded), Serialize(message));
-        _backplane.Broadcast(envelope);
-        return _backplane.PaceAsync(_clients.WriteAsync(envelope, message, token), token);
+        byte[][] parts = EnvelopeParts.Split(envelope);
+        lock (_clients.Gate)
+        {
+            Task accepted = _backplane.BroadcastAsync(parts);
+            _clients.Deliver(envelope, message);
+            return accepted;
+        }
     }
 
     private Task ChangeGroupAsync(HubAction action, string connectionId, string groupName, CancellationToken token)

@@ -5,22 +5,35 @@ using System.Runtime.InteropServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.SignalR;
+using Microsoft.AspNetCore.SignalR.Protocol;
 
 namespace CoreEngine.Hosting.SignalR;
 
 /// <summary>A hub's connections on this instance, by ID, group and user. Thread-safe.</summary>
+/// <remarks>A connection has one write in flight. Its later messages wait in the <see cref="Backlog"/>.</remarks>
 internal sealed class HubClients(ServiceMonitor monitor)
 {
-    private const long BacklogBytesMax = 16 * 1024 * 1024;
-    private const int WriteOverheadBytes = 512;
+    private const ConfigureAwaitOptions OnPool =
+        ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.SuppressThrowing;
 
-    private readonly Dictionary<(HubAction Kind, string Name), HashSet<Client>> _sets = [];
-    private readonly Lock _gate = new();
+    private static readonly TimeSpan CloseWait = TimeSpan.FromSeconds(10);
+    private static readonly CloseMessage TooSlow =
+        new("The server dropped messages, because this connection was too slow for them.", allowReconnect: true);
+
+    private readonly Dictionary<(HubAction Kind, string Name), Receivers> _sets = [];
+    private readonly Backlog _backlog = new();
+
+    /// <summary>Orders the hub's messages. A sender also holds it while it queues one for the peers.</summary>
+    internal Lock Gate { get; } = new();
+
+    internal long BacklogBytes => _backlog.Bytes;
 
     internal void Add(HubConnectionContext connection)
     {
-        lock (_gate)
+        lock (Gate)
         {
             var client = new Client(connection);
             Join(client, (HubAction.SendToAll, ""));
@@ -34,18 +47,18 @@ internal sealed class HubClients(ServiceMonitor monitor)
 
     internal void Remove(string id)
     {
-        lock (_gate)
+        List<Task> turns;
+        lock (Gate)
         {
-            if (ClientOf(id) is { } client)
-            {
-                Array.ForEach([.. client.Sets], set => Leave(client, set));
-            }
+            turns = ClientOf(id) is { } client ? Forget(client) : [];
         }
+
+        turns.ForEach(Run);
     }
 
     internal HubConnectionContext? Find(string id)
     {
-        lock (_gate)
+        lock (Gate)
         {
             return ClientOf(id)?.Connection;
         }
@@ -54,7 +67,7 @@ internal sealed class HubClients(ServiceMonitor monitor)
     /// <returns>False if the connection is not here.</returns>
     internal bool TryChangeGroup(HubAction action, string id, string group)
     {
-        lock (_gate)
+        lock (Gate)
         {
             if (ClientOf(id) is not { } client)
             {
@@ -74,82 +87,185 @@ internal sealed class HubClients(ServiceMonitor monitor)
         }
     }
 
-    /// <summary>Writes this instance's own message. As in the framework, its sender waits for slow clients.</summary>
-    internal Task WriteAsync(HubEnvelope envelope, SerializedHubMessage message, CancellationToken token) =>
-        Task.WhenAll(ReceiversOf(envelope).Select(it => it.Connection.WriteAsync(message, token).AsTask()));
-
-    /// <summary>Writes a peer's message, and waits for no client. Each connection keeps its writes in order.</summary>
-    internal void Deliver(HubEnvelope envelope)
+    /// <summary>Starts a call that writes to one connection by itself, after the messages that wait for that.</summary>
+    internal Task<T> InTurnAsync<T>(string id, Func<T> call, CancellationToken token)
     {
-        var message = new SerializedHubMessage(envelope.Payloads);
-        int bytes = WriteOverheadBytes + envelope.Payloads.Sum(static it => it.Serialized.Length);
-        foreach (Client client in ReceiversOf(envelope))
+        lock (Gate)
         {
-            string protocol = client.Connection.Protocol.Name;
-            if (Array.Exists(envelope.Payloads, it => it.ProtocolName == protocol))
+            if (ClientOf(id) is { Behind: { } reader })
             {
-                _ = DeliverAsync(client, message, bytes);
-            }
-            else
-            {
-                monitor.Count("dropped");
-                monitor.Warn($"drops messages for '{protocol}' clients. Add that protocol on every instance");
+                var turn = new Task<T>(call, TaskCreationOptions.RunContinuationsAsynchronously);
+                _backlog.Add(reader, _sets[(HubAction.SendToConnections, id)].Lane, _backlog.NewEntry([], turn));
+                DropSlowest();
+                return turn.WaitAsync(token);
             }
         }
+
+        return Task.FromResult(call());
     }
 
-    private async Task DeliverAsync(Client client, SerializedHubMessage message, int bytes)
+    /// <summary>Writes or queues a message for each of its receivers, and waits for none.</summary>
+    /// <param name="envelope">A send.</param>
+    /// <param name="message">Its message, if the caller has it.</param>
+    internal void Deliver(HubEnvelope envelope, SerializedHubMessage? message = null)
     {
-        if (Interlocked.Add(ref client.BacklogBytes, bytes) > BacklogBytesMax)
+        IEnumerable<string> excluded = envelope.Excluded.Count > 1 ? envelope.Excluded.ToHashSet() : envelope.Excluded;
+        Backlog.Entry? entry = null;
+        string? missing = null;
+        lock (Gate)
+        {
+            for (int i = 0; i < envelope.Names.Count; i++)
+            {
+                if (_sets.TryGetValue((envelope.Action, envelope.Names[i]), out Receivers? set))
+                {
+                    DeliverTo(set);
+                }
+            }
+
+            DropSlowest();
+        }
+
+        if (missing is not null)
         {
             monitor.Count("dropped");
-            monitor.Warn($"closes a client that is {BacklogBytesMax >> 20} MiB behind", affectsHealth: false);
-            client.Connection.Abort();
-            return;
+            monitor.Warn($"drops messages for '{missing}' clients. Add that protocol on every instance");
         }
 
-        // The framework logs a failed write, and closes its connection.
-        await client.Connection.WriteAsync(message).ConfigureAwait(false);
-        _ = Interlocked.Add(ref client.BacklogBytes, -bytes);
-    }
-
-    private List<Client> ReceiversOf(HubEnvelope envelope)
-    {
-        List<Client> found = [];
-        lock (_gate)
+        void DeliverTo(Receivers set)
         {
-            foreach (string name in envelope.Names)
+            foreach (Client client in set.Clients)
             {
-                if (_sets.TryGetValue((envelope.Action, name), out HashSet<Client>? clients))
+                if (envelope.Excluded.Count > 0 && excluded.Contains(client.Connection.ConnectionId))
                 {
-                    found.AddRange(clients);
+                    continue;
+                }
+
+                if (!envelope.HasPayloadFor(client.Connection.Protocol))
+                {
+                    missing = client.Connection.Protocol.Name;
+                }
+                else if (client.Behind is { } reader)
+                {
+                    _backlog.Add(reader, set.Lane, entry ??= _backlog.NewEntry(envelope.Payloads));
+                }
+                else if (Write(client, message ??= new(envelope.Payloads)) is { IsCompleted: false } write)
+                {
+                    client.Behind = new();
+                    _ = CatchUpAsync(client, write);
                 }
             }
         }
-
-        if (envelope.Excluded.Count > 0)
-        {
-            IEnumerable<string> excluded = envelope.Excluded is [_] ? envelope.Excluded : envelope.Excluded.ToHashSet();
-            _ = found.RemoveAll(it => excluded.Contains(it.Connection.ConnectionId));
-        }
-
-        return found;
     }
 
-    private Client? ClientOf(string id) => _sets.GetValueOrDefault((HubAction.SendToConnections, id))?.First();
+    /// <summary>The framework logs a failed write, and closes its connection.</summary>
+    private static Task Write(Client client, SerializedHubMessage message) =>
+        client.Connection.WriteAsync(message).AsTask();
+
+    private static void Run(Task turn) => turn.RunSynchronously(TaskScheduler.Default);
+
+    /// <summary>Abort would forbid the client to reconnect, so it is only for a transport that has no other way.
+    /// </summary>
+    private static async Task CloseAsync(HubConnectionContext connection, List<Task> turns)
+    {
+        await connection.WriteAsync(TooSlow).AsTask().WaitAsync(CloseWait, Ambient.Time).ConfigureAwait(OnPool);
+        if (connection.Features.Get<IConnectionLifetimeNotificationFeature>() is { } lifetime)
+        {
+            lifetime.RequestClose();
+        }
+        else
+        {
+            connection.Abort();
+        }
+
+        turns.ForEach(Run);
+    }
+
+    private async Task CatchUpAsync(Client client, Task write)
+    {
+        await write.ConfigureAwait(OnPool);
+        while (TakeNext(client) is { } entry)
+        {
+            if (entry.Turn is { } turn)
+            {
+                Run(turn);
+            }
+            else
+            {
+                await Write(client, new(entry.Payloads)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private Backlog.Entry? TakeNext(Client client)
+    {
+        lock (Gate)
+        {
+            Backlog.Entry? entry = _backlog.Take(client.Behind!);
+            client.Behind = entry is null ? null : client.Behind;
+            return entry;
+        }
+    }
+
+    /// <summary>Keeps the backlog within its bound. A dropped client gets no later message, which would hide the gap.
+    /// </summary>
+    private void DropSlowest()
+    {
+        if (_backlog.Bytes <= Backlog.BytesMax)
+        {
+            return;
+        }
+
+        Client[] slowest = [.. _sets[(HubAction.SendToAll, "")].Clients
+            .Where(static it => it.Behind is not null).OrderByDescending(static it => it.Behind!.Bytes)];
+        int dropped = 0;
+        for (; _backlog.Bytes > Backlog.BytesMax; dropped++)
+        {
+            _ = CloseAsync(slowest[dropped].Connection, Forget(slowest[dropped]));
+        }
+
+        monitor.Count("dropped", dropped);
+        monitor.Warn(
+            $"closes a hub's slowest clients, because {Backlog.BytesMax >> 20} MiB wait for them. They may reconnect",
+            affectsHealth: false);
+    }
+
+    /// <returns>The calls that waited for their turn. They must still run, outside the lock, in order to end.</returns>
+    private List<Task> Forget(Client client)
+    {
+        Array.ForEach([.. client.Sets], set => Leave(client, set));
+        List<Task> turns = [];
+        while (client.Behind is { } reader && _backlog.Take(reader) is { } entry)
+        {
+            if (entry.Turn is { } turn)
+            {
+                turns.Add(turn);
+            }
+        }
+
+        return turns;
+    }
+
+    private Client? ClientOf(string id) => _sets.GetValueOrDefault((HubAction.SendToConnections, id))?.Clients.First();
 
     private void Join(Client client, (HubAction, string) set)
     {
         _ = client.Sets.Add(set);
-        _ = (CollectionsMarshal.GetValueRefOrAddDefault(_sets, set, out _) ??= []).Add(client);
+        _ = (CollectionsMarshal.GetValueRefOrAddDefault(_sets, set, out _) ??= new()).Clients.Add(client);
     }
 
     private void Leave(Client client, (HubAction, string) set)
     {
-        if (client.Sets.Remove(set) && _sets[set].Remove(client) && _sets[set].Count == 0)
+        if (client.Sets.Remove(set) && _sets[set].Clients.Remove(client) && _sets[set].Clients.Count == 0)
         {
             _ = _sets.Remove(set);
         }
+    }
+
+    private sealed class Receivers
+    {
+        internal readonly HashSet<Client> Clients = [];
+
+        internal LinkedList<Backlog.Slot> Lane => field ??= new();
     }
 
     private sealed class Client(HubConnectionContext connection)
@@ -157,7 +273,7 @@ internal sealed class HubClients(ServiceMonitor monitor)
         internal readonly HubConnectionContext Connection = connection;
         internal readonly HashSet<(HubAction, string)> Sets = [];
 
-        /// <summary>The peers' messages that the connection has not taken yet.</summary>
-        internal long BacklogBytes;
+        /// <summary>Null unless a write is in flight.</summary>
+        internal Backlog.Reader? Behind;
     }
 }

@@ -1,6 +1,8 @@
 using System;
 using System.Buffers;
+using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
@@ -8,126 +10,286 @@ using CoreEngine.IO;
 
 namespace CoreEngine.Hosting.SignalR;
 
-/// <summary>The envelopes that wait for one peer. One batch is in flight, and none is repeated. Thread-safe.</summary>
+/// <summary>The messages that wait for one peer, in batches of which one is in flight. Thread-safe.</summary>
+/// <remarks>A sender waits for its batch, unless the peer is silent: it has let a call wait for too long, and has not
+/// replied since.</remarks>
 /// <param name="peer">The replica.</param>
-/// <param name="send">Delivers a batch. The reply has a byte for each envelope, which is 1 if it found its target.
-/// </param>
+/// <param name="bootId">Tells this process's sequences from an earlier one's.</param>
+/// <param name="send">Copies and delivers a batch. The reply has a byte for each envelope, which is 1 if it found its
+/// target. It is empty for a batch that the peer has had before.</param>
 /// <param name="monitor">Counts and logs the drops.</param>
-internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<CallResult>> send, ServiceMonitor monitor)
+internal sealed class PeerOutbox(
+    uint peer, uint bootId, Func<ReadOnlyMemory<byte>, Task<CallResult>> send, ServiceMonitor monitor)
 {
-    private const int QueueBytesMax = 16 * 1024 * 1024;
+    /// <summary>The sender's boot ID and the batch's sequence.</summary>
+    internal const int HeaderBytes = 12;
+    internal const int QueueBytesMax = 2 * HubEnvelope.BytesMax;
+    internal const int WaitMsMin = 1000;
+
+    private const int WaitMsMax = 5000;
     private const int OverheadBytes = 64;
 
-    /// <summary>A peer that takes longer for a batch delays no sender.</summary>
-    private const int PromptMs = 500;
+    /// <summary>A broken connection is dialled again within this time.</summary>
+    private const int RedialMs = 250;
+    private const int RetryMs = 20;
 
     /// <summary>Keeps a batch's copies off the large object heap, unless a backlog calls for fewer round trips.
     /// </summary>
-    private const int SmallBatchBytes = 64 * 1024;
+    private const int SmallBatchBytes = 80 * 1024;
 
-    private readonly Queue<(byte[] Bytes, TaskCompletionSource<bool?>? Found)> _queue = new();
-    private readonly List<TaskCompletionSource<bool?>?> _inFlight = [];
-    private readonly ArrayBufferWriter<byte> _batch = new();
+    private readonly Queue<Batch> _queue = new();
     private readonly Lock _gate = new();
+
+    /// <summary>The last batch, while it takes more envelopes.</summary>
+    private Batch? _open;
     private int _bytes;
     private bool _isSending;
-    private Task _call = Task.CompletedTask;
-    private long _calledAtMs;
-    private bool _wasSlow;
+    private bool _isSilent;
+
+    // Only the task that sends uses these.
+    private readonly ArrayBufferWriter<byte> _request = new();
+    private long _sequence;
+    private long _waitMs = WaitMsMin;
+
+    /// <summary>When the repeats of the present outage end. Null while calls arrive.</summary>
+    private long? _retriesEndMs;
 
     internal uint Peer => peer;
 
-    /// <summary>Completes when the queue is empty.</summary>
-    internal Task Sending { get; private set; } = Task.CompletedTask;
+    internal bool IsSending => Volatile.Read(ref _isSending);
 
-    /// <returns>Whether the peer has the envelope's target; null if it did not say.</returns>
-    internal Task<bool?> AskAsync(byte[] envelope)
-    {
-        var found = new TaskCompletionSource<bool?>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Add(envelope, found);
-        return found.Task;
-    }
-
-    internal void Add(byte[] envelope, TaskCompletionSource<bool?>? found = null)
+    /// <summary>Sends no message. Completes like one, after all that were added before.</summary>
+    /// <param name="dialMs">How long to wait for a missing connection.</param>
+    internal Task FlushAsync(int dialMs = 0)
     {
         lock (_gate)
         {
-            if (_bytes < QueueBytesMax)
-            {
-                _bytes += envelope.Length + OverheadBytes;
-                _queue.Enqueue((envelope, found));
-                if (!_isSending)
-                {
-                    _isSending = true;
-                    _calledAtMs = Ambient.TickCount;
-                    Sending = Task.Run(SendAllAsync);
-                }
+            Batch batch = BatchFor(0);
+            batch.DialEndMs = long.Max(batch.DialEndMs, Ambient.TickCount + dialMs);
+            return Start(batch);
+        }
+    }
 
-                return;
+    /// <returns>Whether the peer has the message's target; null if it did not say.</returns>
+    internal Task<bool?> AskAsync(byte[][] parts)
+    {
+        var found = new TaskCompletionSource<bool?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _ = SendAsync(parts, found);
+        return found.Task;
+    }
+
+    /// <summary>Queues a message before it returns.</summary>
+    /// <returns>Completes once the peer has accepted it, is unreachable or is silent.</returns>
+    /// <exception cref="IOException">The peer answers, and its queue is full all the same.</exception>
+    internal Task SendAsync(byte[][] parts, TaskCompletionSource<bool?>? found = null)
+    {
+        int bytes = 0;
+        foreach (byte[] part in parts)
+        {
+            bytes += part.Length + OverheadBytes;
+        }
+
+        bool isAwaited;
+        lock (_gate)
+        {
+            if (_bytes + bytes <= QueueBytesMax)
+            {
+                return Start(Append(parts, found));
             }
+
+            isAwaited = !_isSilent && found is null;
         }
 
         found?.SetResult(null);
+        string problem = $"drops messages for replica {peer}, because {QueueBytesMax >> 20} MiB wait for it";
         monitor.Count("dropped");
-        monitor.Warn($"drops messages for replica {peer}, because {QueueBytesMax >> 20} MiB wait for it");
+        monitor.Warn(problem);
+        return !isAwaited ? Task.CompletedTask : Task.FromException(new IOException(
+            $"The backplane {problem}. Other instances may have this one. Await each send before the next."));
     }
 
-    /// <summary>Slows a burst down to the rate of a healthy peer, which would otherwise lose most of it.</summary>
-    internal async Task PaceAsync()
+    private Batch Append(byte[][] parts, TaskCompletionSource<bool?>? found)
     {
-        while (Volatile.Read(ref _bytes) > QueueBytesMax / 2 && !_wasSlow
-            && _calledAtMs + PromptMs - Ambient.TickCount is > 0 and var leftMs)
+        Batch batch = BatchFor(parts[0].Length);
+        batch.FirstPart = parts.Length > 1 ? batch.Envelopes.Count : batch.FirstPart;
+        foreach (byte[] part in parts)
         {
-            Task progress = _call.IsCompleted
-                ? Ambient.Delay(1)
-                : _call.WaitAsync(TimeSpan.FromMilliseconds(leftMs), Ambient.Time);
-            await progress.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            batch = BatchFor(part.Length);
+            batch.Envelopes.Add(part);
+            batch.Bytes += part.Length;
+            _bytes += part.Length + OverheadBytes;
         }
+
+        batch.Messages++;
+        if (found is not null)
+        {
+            (batch.Questions ??= []).Add((batch.Envelopes.Count - 1, found));
+        }
+
+        return batch;
+    }
+
+    private Batch BatchFor(int bytes)
+    {
+        int limit = _bytes > EnvelopeParts.PartBytes ? EnvelopeParts.PartBytes : SmallBatchBytes;
+        if (_open is null || (_open.Bytes > 0 && _open.Bytes + bytes > limit))
+        {
+            _open = new Batch();
+            _queue.Enqueue(_open);
+        }
+
+        return _open;
+    }
+
+    private Task Start(Batch batch)
+    {
+        if (!_isSending)
+        {
+            _isSending = true;
+            _ = Task.Run(SendAllAsync);
+        }
+
+        return _isSilent ? Task.CompletedTask : batch.Task;
     }
 
     private async Task SendAllAsync()
     {
-        while (TryTakeBatch())
+        while (Next() is { } batch)
         {
-            _calledAtMs = Ambient.TickCount;
-            Task<CallResult> call = send(_batch.WrittenMemory);
-            _call = call;
-            CallResult result = await call.ConfigureAwait(false);
-            _wasSlow = Ambient.TickCount - _calledAtMs > PromptMs;
-            bool isDelivered = result.Reply.Length == _inFlight.Count;
-            for (int i = 0; i < _inFlight.Count; i++)
+            Report(batch, await DeliverAsync(batch).ConfigureAwait(false));
+            lock (_gate)
             {
-                _inFlight[i]?.SetResult(isDelivered ? result.Reply.Span[i] == 1 : null);
+                _bytes -= _queue.Dequeue().Bytes + (batch.Envelopes.Count * OverheadBytes);
             }
 
-            monitor.Count(isDelivered ? "sent" : "dropped", _inFlight.Count);
-            if (!isDelivered)
+            _ = batch.TrySetResult();
+        }
+    }
+
+    private Batch? Next()
+    {
+        lock (_gate)
+        {
+            // Empty batches find out when a silent peer is back, so that the next sender waits for it again.
+            if (_isSilent && _queue.Count == 0)
             {
-                // Health names an unreachable replica already, and only for as long as it is.
-                string cause = result.Status == CallStatus.NoHandler ? "it has no backplane yet" : $"{result.Error}";
-                bool isUp = result.Status is not (CallStatus.Unreachable or CallStatus.NoHandler);
-                monitor.Warn($"drops messages for replica {peer}: {cause}", affectsHealth: isUp);
+                _queue.Enqueue(new Batch());
+            }
+
+            _isSending = _queue.TryPeek(out Batch? next);
+            _open = _open == next ? null : _open;
+            return next;
+        }
+    }
+
+    /// <summary>A repeat has the same sequence, so the peer takes the batch at most once.</summary>
+    private async Task<CallResult> DeliverAsync(Batch batch)
+    {
+        _request.ResetWrittenCount();
+        Span<byte> header = _request.GetSpan(HeaderBytes + batch.Bytes);
+        BinaryPrimitives.WriteUInt32LittleEndian(header, bootId);
+        BinaryPrimitives.WriteInt64LittleEndian(header[sizeof(uint)..], ++_sequence);
+        _request.Advance(HeaderBytes);
+        foreach (byte[] envelope in batch.Envelopes)
+        {
+            _request.Write(envelope);
+        }
+
+        while (true)
+        {
+            CallResult result = await CallAsync().ConfigureAwait(false);
+            bool isLost = result.Status is CallStatus.Unreachable or CallStatus.Unknown or CallStatus.Overloaded;
+            _retriesEndMs = isLost ? _retriesEndMs ?? (Ambient.TickCount + RedialMs) : null;
+            if (_retriesEndMs is not { } endMs || Ambient.TickCount >= long.Max(endMs, batch.DialEndMs))
+            {
+                return result;
+            }
+
+            await Ambient.Delay(RetryMs).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A slow peer gets twice the time of its last reply, so that it paces senders and loses nothing.
+    /// </summary>
+    private async Task<CallResult> CallAsync()
+    {
+        long startMs = Ambient.TickCount;
+        Task<CallResult> call = send(_request.WrittenMemory);
+        await ((Task)call).WaitAsync(TimeSpan.FromMilliseconds(_waitMs), Ambient.Time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        bool isLate = !call.IsCompleted;
+        if (isLate)
+        {
+            ReleaseSenders();
+        }
+
+        CallResult result = await call.ConfigureAwait(false);
+        bool hasReplied = result.Status == CallStatus.Replied;
+        _waitMs = hasReplied ? long.Clamp(2 * (Ambient.TickCount - startMs), WaitMsMin, WaitMsMax) : WaitMsMin;
+        lock (_gate)
+        {
+            _isSilent = isLate && !hasReplied;
+        }
+
+        return result;
+    }
+
+    private void ReleaseSenders()
+    {
+        lock (_gate)
+        {
+            (_isSilent, _open) = (true, null);
+            foreach (Batch batch in _queue)
+            {
+                _ = batch.TrySetResult();
             }
         }
     }
 
-    private bool TryTakeBatch()
+    private void Report(Batch batch, CallResult result)
     {
-        lock (_gate)
+        bool hasAnswers = result.Reply.Length == batch.Envelopes.Count;
+        foreach ((int index, TaskCompletionSource<bool?> found) in batch.Questions ?? [])
         {
-            _inFlight.Clear();
-            _batch.ResetWrittenCount();
-            int wanted = _bytes > 4 * SmallBatchBytes ? HubEnvelope.BytesMax : SmallBatchBytes;
-            while (_batch.WrittenCount < wanted && _queue.TryPeek(out var next)
-                && _batch.WrittenCount + next.Bytes.Length <= HubEnvelope.BytesMax)
-            {
-                _batch.Write(_queue.Dequeue().Bytes);
-                _inFlight.Add(next.Found);
-                _bytes -= next.Bytes.Length + OverheadBytes;
-            }
-
-            _isSending = _inFlight.Count > 0;
-            return _isSending;
+            found.SetResult(hasAnswers ? result.Reply.Span[index] == 1 : null);
         }
+
+        bool isDelivered = result.Status == CallStatus.Replied;
+        if (batch.Messages > 0)
+        {
+            monitor.Count(isDelivered ? "sent" : "dropped", batch.Messages);
+        }
+
+        if (!isDelivered && batch.Envelopes.Count > 0)
+        {
+            // Health names an unreachable replica already, and only for as long as it is.
+            string cause = result.Status == CallStatus.NoHandler ? "it has no backplane yet" : $"{result.Error}";
+            bool isUp = result.Status is not (CallStatus.Unreachable or CallStatus.NoHandler);
+            WarnLater($"drops messages for replica {peer}: {cause}", affectsHealth: isUp);
+        }
+        else if (hasAnswers && batch.FirstPart is { } part && result.Reply.Span[part] == 0)
+        {
+            const int WholeKiB = EnvelopeParts.WholeBytesMax / 1024;
+            WarnLater($"drops messages above {WholeKiB} KiB for replica {peer}, until that is upgraded");
+        }
+    }
+
+    /// <summary>The application's logger may throw, or wait for a message of its own that needs this outbox.</summary>
+    private void WarnLater(string text, bool affectsHealth = true) =>
+        _ = Task.Run(() => monitor.Warn(text, affectsHealth: affectsHealth));
+
+    /// <summary>Its task is what its senders wait for.</summary>
+    private sealed class Batch() : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        internal readonly List<byte[]> Envelopes = [];
+        internal int Bytes;
+
+        /// <summary>Those whose last envelope is here.</summary>
+        internal int Messages;
+
+        /// <summary>The index at which a message in several parts begins.</summary>
+        internal int? FirstPart;
+        internal long DialEndMs;
+        internal List<(int Index, TaskCompletionSource<bool?> Found)>? Questions;
     }
 }

@@ -45,7 +45,8 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
         {
             if (_awaited.TryRemove(id, out _))
             {
-                backplane.Broadcast(invoke with { Action = HubAction.Cancel, Payloads = [] });
+                HubEnvelope cancel = invoke with { Action = HubAction.Cancel, Payloads = [] };
+                _ = backplane.BroadcastAsync(EnvelopeParts.Split(cancel));
             }
         }
     }
@@ -58,7 +59,7 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
         {
             case HubAction.Invoke when clients.Find(connectionId) is { } connection:
                 _owed[id] = (caller, connection);
-                if (!Array.Exists(envelope.Payloads, it => it.ProtocolName == connection.Protocol.Name))
+                if (!envelope.HasPayloadFor(connection.Protocol))
                 {
                     Complete(connectionId, id, result: null);
                 }
@@ -110,7 +111,7 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
             IHubProtocol protocol = it.Connection.Protocol;
             SerializedMessage[] bytes = message is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(message))];
             var envelope = new HubEnvelope(HubAction.Complete, hub, [connectionId, id], [], bytes);
-            backplane.OutboxOf(it.Caller).Add(envelope.Encode());
+            _ = backplane.OutboxOf(it.Caller).SendAsync(EnvelopeParts.Split(envelope));
         }
     }
 
@@ -128,7 +129,7 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
             }
 
             token.ThrowIfCancellationRequested();
-            bool? isOwed = await owner.AskAsync(poll.Encode()).WaitAsync(token).ConfigureAwait(false);
+            bool? isOwed = await owner.AskAsync(EnvelopeParts.Split(poll)).WaitAsync(token).ConfigureAwait(false);
             denials = isOwed == true ? 0 : denials + 1;
         }
 

@@ -15,13 +15,17 @@ namespace CoreEngine.Hosting.Tests.WebFarm;
 public sealed class BackplaneTests
 {
     [SimulatedTheory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public async Task Seeded_calls_reach_the_same_clients_as_in_the_framework(int size)
+    [InlineData(1, false)]
+    [InlineData(3, false)]
+    [InlineData(1, true)]
+    [InlineData(3, true)]
+    public async Task Seeded_calls_reach_the_same_clients_as_in_the_framework(int size, bool areSlow)
     {
         await using Instances farm = await Instances.StartAsync(size);
         var framework = new DefaultHubLifetimeManager<ChatHub>(NullLogger<DefaultHubLifetimeManager<ChatHub>>.Instance);
-        Assert.Equal(await RunAsync(size, _ => framework), await RunAsync(size, i => farm.Hub((i % size) + 1)));
+        Assert.Equal(
+            await RunAsync(size, areSlow, _ => framework),
+            await RunAsync(size, areSlow, i => farm.Hub((i % size) + 1)));
     }
 
     [Theory]
@@ -52,7 +56,8 @@ public sealed class BackplaneTests
         Assert.Equal(["héllo"], received);
         await Assert.ThrowsAsync<HubException>(() => remote.InvokeAsync<int[]>("divide", 0, default));
         await Assert.ThrowsAsync<IOException>(() => clients.Client("nobody").InvokeAsync<int>("hang", default));
-        await Assert.ThrowsAsync<ArgumentException>(() => clients.All.SendAsync("say", new string('x', 400_000)));
+        await clients.All.SendAsync("say", new string('x', 400_000));
+        await UntilAsync(() => received.Any(static it => it.Length == 400_000));
 
         using var cancel = new CancellationTokenSource();
         Task cancelled = remote.InvokeAsync<int>("hang", cancel.Token), lost = remote.InvokeAsync<int>("hang", default);
@@ -64,34 +69,34 @@ public sealed class BackplaneTests
     }
 
     [Fact]
-    public async Task A_stuck_client_and_a_lost_peer_delay_nobody()
+    public async Task All_clients_see_the_sends_of_an_instances_threads_in_one_order()
     {
-        await using Instances farm = await Instances.StartAsync(3);
-        RecordingClient stuck = await farm.ConnectAsync(2, new("stuck") { Flushed = new TaskCompletionSource().Task });
-        RecordingClient healthy = await farm.ConnectAsync(2);
-        farm.Network.Partition(3);
-        for (int i = 0; i < 40; i++)
-        {
-            await farm.Hub(1).SendAllAsync("m", [i, new string('x', 300_000)]);
-            await farm.Hub(1).AddToGroupAsync(healthy.ConnectionId, "group");
-        }
-
-        Assert.Equal(Enumerable.Range(0, 40), healthy.Received.Select(static it => it.Number));
-        Assert.Equal((true, false), (stuck.IsAborted, healthy.IsAborted));
+        await using Instances farm = await Instances.StartAsync(2);
+        RecordingClient near = await farm.ConnectAsync(1), far = await farm.ConnectAsync(2);
+        RecordingClient slow = await farm.ConnectAsync(1, new("slow") { Flush = static () => Task.Run(() => { }) });
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(thread => Task.Run(
+            () => Task.WhenAll(Enumerable.Range(0, 1000).Select(i => farm.Hub(1).SendAllAsync($"{thread}", [i]))))));
+        await UntilAsync(() => far.Received.Count + slow.Received.Count == 8000);
+        Assert.Equal(near.Received, far.Received);
+        Assert.Equal(near.Received, slow.Received);
     }
 
-    private static async Task<string[]> RunAsync(int seed, Func<int, HubLifetimeManager<ChatHub>> hubOf)
+    /// <summary>Each call is made on another instance, after the one before it has completed.</summary>
+    private static async Task<string[]> RunAsync(int seed, bool areSlow, Func<int, HubLifetimeManager<ChatHub>> hubOf)
     {
-        RecordingClient[] clients =
-            [.. Enumerable.Range(0, 6).Select(i => new RecordingClient($"{i}") { UserIdentifier = $"{i / 2}" })];
+        RecordingClient[] clients = [.. Enumerable.Range(0, 6).Select(i => new RecordingClient($"{i}")
+        {
+            UserIdentifier = $"{i / 2}",
+            Flush = () => Ambient.Delay(areSlow ? 20 * i : 0),
+        })];
         await Task.WhenAll(clients.Select((client, i) => hubOf(i).OnConnectedAsync(client)));
         await hubOf(5).AddToGroupAsync("5", "0");
         await hubOf(5).OnDisconnectedAsync(clients[5]);
-        HubLifetimeManager<ChatHub> hub = hubOf(0);
         var random = new Random(seed);
         for (int i = 0; i < 500; i++)
         {
             string[] names = random.GetItems(["0", "1", "2", "3", "4", "5"], 3);
+            HubLifetimeManager<ChatHub> hub = hubOf(random.Next(3));
             await (random.Next(11) switch
             {
                 0 or 1 => hub.AddToGroupAsync(names[0], names[1]),
@@ -107,7 +112,9 @@ public sealed class BackplaneTests
             });
         }
 
-        await hub.SendAllAsync("end", [0]);
+        await hubOf(1).SendAllAsync("large", [0, new string('x', 500_000)]);
+        await hubOf(2).SendUsersAsync([.. Enumerable.Range(1, 9000).Select(static i => $"{i:D100}"), "1"], "many", [0]);
+        await hubOf(0).SendAllAsync("end", [0]);
         await UntilAsync(() => clients[..5].All(static it => it.Received.Contains(("end", 0))));
         return [.. clients.Select(static it => string.Concat(it.Received))];
     }

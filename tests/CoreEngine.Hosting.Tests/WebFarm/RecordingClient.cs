@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Threading;
@@ -20,19 +21,26 @@ internal sealed class RecordingClient(string id)
     internal ConcurrentQueue<(string Method, int Number)> Received { get; } = new();
 
     /// <summary>What each write waits for.</summary>
-    internal Task Flushed { get; init; } = Task.CompletedTask;
+    internal Func<Task> Flush { get; init; } = static () => Task.CompletedTask;
+
+    internal CloseMessage? Close { get; private set; }
 
     internal bool IsAborted { get; private set; }
 
     public override void Abort() => IsAborted = true;
 
-    public override ValueTask WriteAsync(HubMessage message, CancellationToken cancellationToken = default) =>
-        WriteAsync(new SerializedHubMessage(message), cancellationToken);
+    public override ValueTask WriteAsync(HubMessage message, CancellationToken cancellationToken = default)
+    {
+        Close ??= message as CloseMessage;
+        return message is CloseMessage
+            ? new(Flush())
+            : WriteAsync(new SerializedHubMessage(message), cancellationToken);
+    }
 
     public override ValueTask WriteAsync(SerializedHubMessage message, CancellationToken cancellationToken = default)
     {
         JsonElement json = JsonElement.Parse(message.GetSerializedMessage(Protocol).Span[..^1]);
         Received.Enqueue((json.GetProperty("target").GetString()!, json.GetProperty("arguments")[0].GetInt32()));
-        return new(Flushed);
+        return new(Flush());
     }
 }

@@ -116,9 +116,15 @@ internal static class CacheRows
     private static void AddCache(CoreEngineBuilder engine) =>
         engine.AddDistributedCache(options: new CacheOptions { Timeout = TimeSpan.FromSeconds(30) });
 
-    internal static IHost HostOf(FeatureRun run, int replica, IPEndPoint[] addresses, Action<CoreEngineBuilder> add)
+    private static IHost HostOf(FeatureRun run, int replica, IPEndPoint[] addresses, Action<CoreEngineBuilder> add)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = run.Home });
+        add(AddEngine(builder, replica, addresses));
+        return builder.Build();
+    }
+
+    internal static CoreEngineBuilder AddEngine(IHostApplicationBuilder builder, int replica, IPEndPoint[] addresses)
+    {
         IConfigurationSection section = builder.Configuration.GetSection("CoreEngine");
         section["Cluster"] = "cache-benchmark";
         section["FormatIfEmpty"] = "true";
@@ -128,7 +134,6 @@ internal static class CacheRows
             section[$"Peers:{peer}"] = $"{addresses[peer - 1]}";
         }
 
-        add(builder.Services.AddCoreEngine(builder.Configuration));
-        return builder.Build();
+        return builder.Services.AddCoreEngine(builder.Configuration);
     }
 }

@@ -9,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Hosting;
 using CoreEngine.Load.Peers;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Protocol;
@@ -22,7 +23,7 @@ using StackExchange.Redis;
 namespace CoreEngine.Load.Features;
 
 /// <summary>Compares the web farm's services on three hosts in this process with three that share one Redis.</summary>
-internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
+internal sealed class FarmRows(FeatureRun run, WebApplication[] ours, WebApplication[] theirs)
 {
     private const int Instances = 3;
     private const double RoundSeconds = 0.5;
@@ -39,29 +40,30 @@ internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
         IPEndPoint[] addresses = FreePorts.Addresses(Instances);
         using var redis = new RedisServers(run.PathOf("redis"), replicas: 0, run.Stop);
         await redis.StartAsync();
-        IHost[] ours = [.. Enumerable.Range(1, Instances).Select(id => CacheRows.HostOf(run, id, addresses, AddOurs))];
-        IHost[] theirs = [.. ours.Select(_ => OnRedis($"{redis.Primary}"))];
+        WebApplication[] ours = [.. Enumerable.Range(1, Instances)
+            .Select(id => SocketClients.Serve(run.Home, it => AddOurs(CacheRows.AddEngine(it, id, addresses))))];
+        WebApplication[] theirs =
+            [.. ours.Select(_ => SocketClients.Serve(run.Home, it => AddRedis(it, $"{redis.Primary}")))];
         try
         {
-            await Task.WhenAll(ours.Select(host => host.StartAsync(run.Stop)));
+            await Task.WhenAll(ours.Concat(theirs).Select(host => host.StartAsync(run.Stop)));
             await Task.WhenAll(ours.SelectMany(static it => it.Services.GetKeyedServices<Group>(KeyedService.AnyKey))
                 .Select(group => group.WaitForLeaderAsync(run.Stop)));
             await new FarmRows(run, ours, theirs).MeasureAsync();
         }
         finally
         {
-            await Task.WhenAll(ours.Concat(theirs).Select(static it => ((IAsyncDisposable)it).DisposeAsync().AsTask()));
+            await Task.WhenAll(ours.Concat(theirs).Select(static it => it.DisposeAsync().AsTask()));
         }
     }
 
     private static void AddOurs(CoreEngineBuilder engine) => engine
         .AddHybridCache("default").AddHybridCache("local", new() { Read = Read.Local })
         .AddRateLimit("limit", new() { TokenLimit = Tokens, TokensPerPeriod = Tokens, ReplenishmentPeriod = Hour })
-        .AddSignalRBackplane().Services.AddSignalR();
+        .AddSignalRBackplane();
 
-    private static IHost OnRedis(string address)
+    private static void AddRedis(WebApplicationBuilder builder, string address)
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddStackExchangeRedisCache(it => it.Configuration = address).AddHybridCache();
         builder.Services.AddSignalR().AddStackExchangeRedis(address);
         builder.Services.AddSingleton<IConnectionMultiplexer>(_ => ConnectionMultiplexer.Connect(address));
@@ -73,7 +75,6 @@ internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
                 TokensPerPeriod = Tokens,
                 ReplenishmentPeriod = Hour,
             })));
-        return builder.Build();
     }
 
     private static T[] All<T>(IHost[] hosts, string? key = null)
@@ -93,8 +94,20 @@ internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
             await HitsAsync(All<HybridCache>(ours, "local"), default, callers: 1),
             await HitsAsync(All<HybridCache>(theirs), default, callers: 1),
             target: 0.7);
-        await CompareAsync("messages delivered", await MessagesAsync(ours), await MessagesAsync(theirs), target: 1.5);
+        await CompareAsync("messages delivered", await CountedAsync(ours), await CountedAsync(theirs), target: 1.5);
+        await using (var clients = new SocketClients())
+        {
+            await CompareAsync(
+                "messages delivered over WebSockets",
+                await OnSocketsAsync(ours, clients),
+                await OnSocketsAsync(theirs, clients),
+                target: 1.3);
+        }
+
         await CompareAsync("permits granted", Permits(ours), Permits(theirs), target: 1.5);
+        (double engine, double redis) = (await BacklogMiBAsync(ours), await BacklogMiBAsync(theirs));
+        run.Print($"  heap of 2 MB for 100 slow clients: CoreEngine {engine:F1} MiB, Redis {redis:F1} MiB; "
+            + $"{engine / redis:F2}; target at most 2: {Verdict.Of(engine <= 2 * redis)}");
 
         PartitionedRateLimiter<string> limiter = All<PartitionedRateLimiter<string>>(ours, "limit")[0];
         await GrowAsync("the rate limits", key => limiter.AcquireAsync(key).AsTask());
@@ -158,13 +171,57 @@ internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
         _callers,
         static async (limiter, key) => (await limiter.AcquireAsync(key)).IsAcquired);
 
-    /// <summary>Each instance in turn sends a burst, and waits until the other instances' clients have it.</summary>
-    private async Task<Func<Task<long>>> MessagesAsync(IHost[] hosts)
+    /// <summary>One instance sends 20,000 small messages to another's clients, which read 50 kB a second.</summary>
+    private async Task<double> BacklogMiBAsync(WebApplication[] hosts)
     {
-        HubLifetimeManager<ChatHub>[] hubs = All<HubLifetimeManager<ChatHub>>(hosts);
+        const int Clients = 100;
+        const int Messages = 20_000;
+        await using var clients = new SocketClients();
+        long received = 0;
+        for (int i = 0; i < Clients; i++)
+        {
+            _ = await clients.ConnectAsync(hosts[1], () => Interlocked.Increment(ref received), isSlow: true, run.Stop);
+        }
+
+        var hub = hosts[0].Services.GetRequiredService<HubLifetimeManager<SocketClients.FeedHub>>();
+        long before = GC.GetTotalMemory(forceFullCollection: true);
+        foreach (int[] numbers in Enumerable.Range(0, Messages).Chunk(200))
+        {
+            await Task.WhenAll(numbers.Select(i => hub.SendAllAsync("Item", [1, i, Value[..50]], run.Stop)));
+        }
+
+        await Task.Delay(TimeSpan.FromSeconds(1), run.Stop);
+        long bytes = GC.GetTotalMemory(forceFullCollection: true) - before;
+        return Volatile.Read(ref received) is > 0 and < Clients * Messages / 2
+            ? bytes / (1024.0 * 1024)
+            : throw new IOException($"the clients got {received} messages, so most did not wait. Use a quiet machine");
+    }
+
+    private Task<Func<Task<long>>> CountedAsync(IHost[] hosts) => MessagesAsync<ChatHub>(hosts, async (i, count) =>
+    {
+        await All<HubLifetimeManager<ChatHub>>(hosts)[i].OnConnectedAsync(new CountingClient($"{i}", count));
+        return $"{i}";
+    });
+
+    private Task<Func<Task<long>>> OnSocketsAsync(WebApplication[] hosts, SocketClients clients) =>
+        MessagesAsync<SocketClients.FeedHub>(
+            hosts, (i, count) => clients.ConnectAsync(hosts[i], count, isSlow: false, run.Stop));
+
+    /// <summary>Each instance in turn sends a burst, and waits until the other instances' clients have it.</summary>
+    /// <param name="hosts">The instances.</param>
+    /// <param name="connect">Gives an instance a client that counts its messages, and returns the client's ID.</param>
+    private async Task<Func<Task<long>>> MessagesAsync<THub>(IHost[] hosts, Func<int, Action, Task<string>> connect)
+        where THub : Hub
+    {
+        HubLifetimeManager<THub>[] hubs = All<HubLifetimeManager<THub>>(hosts);
         var delivered = new TaskCompletionSource();
         int missing = 0;
-        await Task.WhenAll(hubs.Select((hub, i) => hub.OnConnectedAsync(new CountingClient($"{i}", Count))));
+        string[] ids = new string[Instances];
+        for (int i = 0; i < Instances; i++)
+        {
+            ids[i] = await connect(i, Count);
+        }
+
         return () => OverheadRows.RoundAsync(1, RoundSeconds, async stop =>
         {
             long bursts = 0;
@@ -174,7 +231,7 @@ internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
                 missing = _callers * (Instances - 1);
                 long sender = bursts % Instances;
                 await Task.WhenAll(Enumerable.Range(0, _callers)
-                    .Select(_ => hubs[sender].SendAllExceptAsync("m", [Value], [$"{sender}"], default)));
+                    .Select(_ => hubs[sender].SendAllExceptAsync("m", [Value], [ids[sender]], default)));
                 await delivered.Task.WaitAsync(TimeSpan.FromSeconds(30), run.Stop);
             }
 

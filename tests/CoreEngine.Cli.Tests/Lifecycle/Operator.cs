@@ -141,6 +141,8 @@ internal sealed class Operator(Site site, Random random)
     /// <summary>The volume has changes that no other replica has, and the remedy must keep them.</summary>
     private async Task MountLateAsync(int id)
     {
+        // A volume that is taken back can reapply at most EventBytes, and a burst is larger.
+        await (site.Troubles is { HadBurst: true } ? site.AuditAsync() : Task.CompletedTask);
         string directory = Deployment.DirectoryOf(id);
         int volume = site.Disks[id];
         site.Links.Block(Links.All);

@@ -45,6 +45,9 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
     /// </summary>
     internal DateTimeOffset NoticedBy { get; private set; }
 
+    /// <summary>The last troubles included a burst, whose changes may not have spread yet.</summary>
+    internal bool HadBurst { get; private set; }
+
     /// <summary>Call it before the first start.</summary>
     /// <param name="hasBursts">Whether clients sometimes write more than memory keeps and a link carries at once.
     /// </param>
@@ -90,13 +93,13 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         await site.KillAsync(down);
         int[] isolated = DrawReplicas("Isolation", 4);
         Array.ForEach(isolated, id => site.SetPartition(id, 1));
-        bool bursts = _hasBursts && site.Running.Length > 0 && random.Next(3) > 0;
-        if (bursts)
+        HadBurst = _hasBursts && site.Running.Length > 0 && random.Next(3) > 0;
+        if (HadBurst)
         {
             await BurstAsync(Order(site.Running)[0]);
         }
 
-        await Ambient.Delay(bursts || down.Length + isolated.Length > 0 ? random.Next(5_000, 15_000) : 0);
+        await Ambient.Delay(HadBurst || down.Length + isolated.Length > 0 ? random.Next(5_000, 15_000) : 0);
         Array.ForEach(isolated, id => site.SetPartition(id, 0));
         await site.StartAsync(down);
         await Ambient.Delay(_hung.Count > 0 ? random.Next(10_000, 30_000) : 0);

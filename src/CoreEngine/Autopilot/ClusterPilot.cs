@@ -37,6 +37,8 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
 
     private bool Asks => host.Standing.Asks;
 
+    private bool HasFormedGroup => SpanningGroups().Any(static it => it.Members.Epoch != 0);
+
     private long Now => host.Loop.Shard.FreshNow();
 
     internal async Task RunAsync(Task stopped, Housekeeping housekeeping)
@@ -96,7 +98,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
 
     private bool IsIdle(MembershipPlan plan) => !Asks && _running is null && changes.Pending is null
         && host.Standing.Obstacle is null && !plan.Add.Concat(plan.Retire).Any() && Describe(plan) is null
-        && !Array.Exists(_intents.Current, static it => it.Asks);
+        && !Array.Exists(_intents.Current, it => it.Asks || (it.Replica > it.Replicas && !HasFormedGroup));
 
     /// <summary>The members, under the incarnations of their directories.</summary>
     private ConfigurationMember[] RowsFor(Intent[] running) => Array.ConvertAll(host.Roster.Rows, row =>
@@ -187,20 +189,23 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
     private bool IsDue(uint replica) => Now - _attempts.GetValueOrDefault(replica).EndedNs >= RetryNs
         && (replica == _self || _intents.SilenceNsOf(replica) < RetryNs / 2);
 
-    /// <summary>Only the leader of an open group coordinates, so nobody else would tell a newcomer why it waits.
-    /// </summary>
+    /// <summary>Only the leader of an open group coordinates, so nobody else would say why a replica waits.</summary>
     private async Task ReportClosedGroupAsync(MembershipPlan plan)
     {
-        uint[] waiting = [.. from it in _intents.Current where it.Asks select it.Replica];
-        if (Asks || waiting is [] || SpanningGroups().Any(static it => it.Members.Epoch != 0))
+        Intent[] waiting = Array.FindAll(_intents.Current, static it => it.Asks || it.Replica > it.Replicas);
+        if (Asks || waiting is [] || HasFormedGroup)
         {
             return;
         }
 
         foreach (UnopenedGroup closed in (await host.ListClosedAsync(default).ConfigureAwait(false)).Take(1))
         {
-            Array.ForEach(waiting, id => plan.Obstacles[id] = $"replica {id} cannot join while no group is open. Keep "
-                + $"the remaining disks, and open '{closed.Label}' on every replica");
+            foreach (Intent intent in waiting.Where(it => it.Asks || closed.Members.Find(it.Replica) is not null))
+            {
+                plan.Obstacles[intent.Replica] = $"replica {intent.Replica} cannot "
+                    + $"{(intent.Asks ? "join" : "be retired")} while no group is open. Keep the remaining disks, and "
+                    + $"open '{closed.Label}' on every replica";
+            }
         }
     }
 

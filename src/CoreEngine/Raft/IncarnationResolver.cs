@@ -147,8 +147,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             }
         }
 
-        // A shard without groups must let a replacement connect too: shard 0 carries the calls that add it.
-        return loop.Shard.Roster?.Rows is [_, ..];
+        // A shard without open groups must let a replacement connect too: shard 0 carries the calls that add it.
+        return loop.Shard.Roster?.HasGroups == true;
     }
 
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> content)

@@ -41,6 +41,25 @@ public sealed class DeadEndTests
     }
 
     [SimulatedFact]
+    public async Task A_replacement_names_the_closed_group_if_the_members_restarted_with_none_open()
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts) { Configure = static it => it with { IsListed = true } };
+        await new Operator(site, new(1)).FormAsync();
+        await hosts.SetTenantAsync(isOpen: false);
+        await site.KillAsync(1, 2);
+        await site.StartAsync(1, 2);
+        await site.WipeAsync([3]);
+        await site.StartAsync(3);
+
+        (bool isDone, string reply) = await hosts.AdminAsync(1, "replace", "3", "3", $"{site.Links.AddressOf(3)}");
+        Assert.False(isDone);
+        Assert.Contains("tenant", reply, StringComparison.Ordinal);
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.AuditAsync();
+    }
+
+    [SimulatedFact]
     public async Task A_newcomer_with_listed_peers_says_what_its_change_waits_for()
     {
         var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
@@ -75,6 +94,23 @@ public sealed class DeadEndTests
         Array.ForEach(disks, static it => it.FreeBytes = null);
         await site.UntilUnreadyAsync(4, "'tenant' cannot heal");
         await site.UntilUnreadyAsync(5, "'tenant' cannot heal");
+    }
+
+    [SimulatedFact]
+    public async Task A_replica_that_is_to_retire_says_that_no_group_is_open()
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts) { IsIdle = true };
+        await new Operator(site, new(1)).FormAsync(4);
+        await hosts.SetTenantAsync(isOpen: false);
+        await site.KillAsync(site.Running);
+        site.Replicas = 3;
+        await site.StartAsync(1, 2, 3, 4);
+
+        await site.UntilAsync(async () => await hosts.CheckAsync(4) is var health
+            && Regex.IsMatch(health.Text, "cannot be retired while no group is open.*'tenant'") ? null : $"{health}");
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.UntilUnreadyAsync(4, "no longer a member");
     }
 
     [SimulatedFact]

@@ -36,7 +36,10 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ServiceMonitor mo
             return;
         }
 
-        // An earlier eviction that arrived later would outdate the response.
+        // The response is complete, so no eviction that arrives during the waits below may be undone.
+        key = NameOf(key);
+        ValueOrigin origin = store.OriginOf(key, names);
+        using ChangeWatch? watch = origin.Watch;
         if (!await store.CatchUpAsync(cancellationToken).ConfigureAwait(false))
         {
             return;
@@ -46,11 +49,6 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ServiceMonitor mo
         new HybridValue(HybridValue.Unconditional, names, IsNull: false).Write(bytes);
         bytes.Write(value);
         var item = new HybridItem(bytes.WrittenMemory[^value.Length..], isNull: false);
-
-        // The write may outlast this call. Its watch keeps it from undoing an eviction that follows.
-        key = NameOf(key);
-        ValueOrigin origin = store.OriginOf(key, names);
-        using ChangeWatch? watch = origin.Watch;
         await store.FillAsync(new(key, bytes.WrittenMemory, item, origin, default, validFor)).ConfigureAwait(false);
     }
 

@@ -83,6 +83,19 @@ public sealed class OutputCacheTests
     }
 
     [SimulatedFact]
+    public async Task A_response_that_waits_for_the_quorum_does_not_undo_a_later_eviction()
+    {
+        await using Instances farm = await Instances.StartAsync(3, add: static engine => engine.AddOutputCache());
+        Assert.Null(await StoreOf(farm.Hosts[3]).GetAsync("page", default));
+        farm.Network.Partition(3);
+        Task storing = StoreOf(farm.Hosts[3]).SetAsync("page", [1], ["tag"], Hour, default).AsTask();
+        await StoreOf(farm.Hosts[1]).EvictByTagAsync("tag", default);
+        farm.Network.Heal();
+        await storing;
+        Assert.Null(await StoreOf(farm.Hosts[1]).GetAsync("page", default));
+    }
+
+    [SimulatedFact]
     public async Task Responses_expire_and_those_beyond_a_limit_are_not_stored()
     {
         await using var hosts = new HostCluster(1, static engine =>

@@ -26,6 +26,8 @@ internal sealed class PeerOutbox(
     internal const int QueueBytesMax = 2 * HubEnvelope.BytesMax;
     internal const int WaitMsMin = 1000;
 
+    /// <summary>Nothing paces the senders of a silent peer. They must leave space for those after its return.</summary>
+    private const int SilentBytesMax = QueueBytesMax / 2;
     private const int WaitMsMax = 5000;
     private const int OverheadBytes = 64;
 
@@ -90,9 +92,11 @@ internal sealed class PeerOutbox(
         }
 
         bool isAwaited;
+        int limit;
         lock (_gate)
         {
-            if (_bytes + bytes <= QueueBytesMax)
+            limit = _isSilent ? SilentBytesMax : QueueBytesMax;
+            if (_bytes + bytes <= limit)
             {
                 return Start(Append(parts, found));
             }
@@ -101,7 +105,7 @@ internal sealed class PeerOutbox(
         }
 
         found?.SetResult(null);
-        string problem = $"drops messages for replica {peer}, because {QueueBytesMax >> 20} MiB wait for it";
+        string problem = $"drops messages for replica {peer}, because {limit >> 20} MiB wait for it";
         monitor.Count("dropped");
         monitor.Warn(problem);
         return !isAwaited ? Task.CompletedTask : Task.FromException(new IOException(

@@ -182,6 +182,31 @@ public sealed class BackplaneFlowTests
     }
 
     [SimulatedFact]
+    public async Task Awaited_sends_do_not_throw_when_a_silent_peer_returns()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        var thawed = new TaskCompletionSource();
+        var outbox = new PeerOutbox(2, 1, CallAsync, farm.Hosts[1].GetRequiredService<Backplane>().Monitor);
+        byte[][] message = [new byte[100_000]];
+        await outbox.SendAsync([new byte[1]]);
+        for (int i = 0; i < 700; i++)
+        {
+            await outbox.SendAsync(message);
+        }
+
+        thawed.SetResult();
+        await Ambient.Delay(15);
+        await outbox.SendAsync(message);
+
+        async Task<CallResult> CallAsync(ReadOnlyMemory<byte> batch)
+        {
+            await thawed.Task;
+            await Ambient.Delay(10);
+            return new() { Status = CallStatus.Replied };
+        }
+    }
+
+    [SimulatedFact]
     public async Task A_broken_connection_neither_loses_nor_repeats_a_batch()
     {
         await using Instances farm = await Instances.StartAsync(2);

@@ -26,6 +26,10 @@ internal sealed class ReplicatedHybridCache(
     private readonly ConcurrentDictionary<Type, object> _serializers = new();
     private readonly Dictionary<(string Key, Flags Flags, Type Type), FactoryRun> _runs = [];
 
+    // Every hit reads these two.
+    private readonly Flags _defaultFlags = settings.Defaults?.Flags ?? Flags.None;
+    private readonly int _keyLengthMax = settings.KeyLengthMax;
+
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
         TState state,
@@ -36,13 +40,14 @@ internal sealed class ReplicatedHybridCache(
     {
         ArgumentNullException.ThrowIfNull(factory);
         cancellationToken.ThrowIfCancellationRequested();
-        if (string.IsNullOrWhiteSpace(key) || key.Length > settings.KeyLengthMax)
+        Flags flags = FlagsOf(options);
+        if (string.IsNullOrWhiteSpace(key) || key.Length > _keyLengthMax)
         {
             ReportBypass();
-            return FlagsOf(options).HasFlag(Flags.DisableUnderlyingData) ? default : factory(state, cancellationToken);
+            return flags.HasFlag(Flags.DisableUnderlyingData) ? default : factory(state, cancellationToken);
         }
 
-        return store.ReadsLocally && TryHit(store.Find(key, FlagsOf(options)), FlagsOf(options), out T value)
+        return store.ReadsLocally && TryHit(store.Find(key, flags), flags, out T value)
             ? new(value)
             : ReadAsync(key, state, factory, options, tags, cancellationToken);
     }
@@ -127,13 +132,13 @@ internal sealed class ReplicatedHybridCache(
         return all;
     }
 
-    private Flags FlagsOf(HybridCacheEntryOptions? options) => options?.Flags ?? settings.Defaults?.Flags ?? Flags.None;
+    private Flags FlagsOf(HybridCacheEntryOptions? options) => options?.Flags ?? _defaultFlags;
 
     private void ReportBypass()
     {
         monitor.Count("bypass");
         monitor.Warn(
-            $"does not cache keys that are blank or longer than {settings.KeyLengthMax} characters. Use a hash",
+            $"does not cache keys that are blank or longer than {_keyLengthMax} characters. Use a hash",
             affectsHealth: false);
     }
 

@@ -80,8 +80,10 @@ public static class CacheExtensions
         Func<IServiceProvider, ServiceMonitor> monitor =
             AddStore(builder, name, options is null ? OfFramework : Checked(options));
         builder.Services.AddOutputCache();
-        builder.Add<IOutputCacheStore>(
-            name, all => new ReplicatedOutputCache(all.GetRequiredKeyedService<HybridStore>(name), monitor(all)));
+        builder.Add<IOutputCacheStore>(name, all => new ReplicatedOutputCache(
+            all.GetRequiredKeyedService<HybridStore>(name),
+            new(all.GetRequiredService<Engine>(), all.GetRequiredKeyedService<Group>(name)),
+            monitor(all)));
         return builder;
 
         static CacheOptions OfFramework(IServiceProvider all) => new()

@@ -11,7 +11,8 @@ namespace CoreEngine.Hosting.Caching;
 
 /// <summary>The output cache's store, on a <see cref="HybridStore"/>. Only an eviction fails without a quorum.
 /// </summary>
-internal sealed class ReplicatedOutputCache(HybridStore store, ServiceMonitor monitor) : IOutputCacheStore
+internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barrier, ServiceMonitor monitor)
+    : IOutputCacheStore
 {
     public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
     {
@@ -52,10 +53,14 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ServiceMonitor mo
         await store.FillAsync(new(key, bytes.WrittenMemory, item, origin, default, validFor)).ConfigureAwait(false);
     }
 
-    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
+    /// <summary>The middleware lets a request share a lookup that began before it, and so maybe before the eviction.
+    /// That lookup must find the eviction in its replica.</summary>
+    public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(tag);
-        return new(store.ChangeAsync(new(CacheOperation.RemoveTag, NameOf(tag)), default, cancellationToken));
+        await store.ChangeAsync(new(CacheOperation.RemoveTag, NameOf(tag)), default, cancellationToken)
+            .ConfigureAwait(false);
+        await barrier.WaitAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Any text is a key or tag here, even '*' or a very long address. The format is stored.</summary>

@@ -1,8 +1,10 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Net;
 using System.Net.Http;
 using System.Threading.Tasks;
+using CoreEngine.Simulation.Engines;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.DependencyInjection;
@@ -93,6 +95,38 @@ public sealed class OutputCacheTests
         farm.Network.Heal();
         await storing;
         Assert.Null(await StoreOf(farm.Hosts[1]).GetAsync("page", default));
+    }
+
+    [SimulatedFact]
+    public async Task A_request_after_an_eviction_gets_no_old_response_from_a_lookup_that_it_shares()
+    {
+        string page = "old";
+        await using var hosts = new HostCluster(3, static engine => engine.AddOutputCache())
+        {
+            Map = app =>
+            {
+                app.UseOutputCache();
+                app.MapGet("/", () => page).CacheOutput(static policy => policy.Tag("page").Expire(Hour));
+            },
+        };
+        await hosts.StartAllAsync();
+        int leader = (int)hosts[1].GetRequiredKeyedService<Group>("output-cache").Status.Leader, far = (leader % 3) + 1;
+        var machine = VirtualEnvironment.Current.Network.MachineAt((IPEndPoint)hosts.PeerOf(far).EndPoint);
+        machine.Delay = TimeSpan.FromMilliseconds(35);
+        using HttpClient http = hosts.CreateClient(far);
+        var uri = new Uri("/", UriKind.Relative);
+        Assert.Equal("old", await http.GetStringAsync(uri));
+        await Ambient.Delay(300);
+
+        Task earlier = http.GetStringAsync(uri);
+        await Ambient.Delay(36);
+        page = "new";
+        await StoreOf(hosts[leader]).EvictByTagAsync("page", default);
+        Assert.Equal("new", await http.GetStringAsync(uri));
+        await earlier;
+
+        machine.IsOff = true;
+        await StoreOf(hosts[leader]).EvictByTagAsync("page", default).AsTask().Within(TimeSpan.FromSeconds(1.5));
     }
 
     [SimulatedFact]

@@ -360,7 +360,8 @@ internal sealed class Operator(Site site, Random random)
 
         int[] OwedBy(string name) => site.OwedAt(
             int.Parse(name.Split('-')[1][1..], null),
-            DateTimeOffset.ParseExact(name.Split('-')[0], "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal));
+            DateTimeOffset.ParseExact(
+                name.Split('-')[0], "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal));
     }
 
     internal async Task RestoreAsync(string? file, int[] saved)

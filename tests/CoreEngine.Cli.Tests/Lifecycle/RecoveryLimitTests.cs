@@ -1,5 +1,4 @@
 using System.Threading.Tasks;
-using CoreEngine.Hosting;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;

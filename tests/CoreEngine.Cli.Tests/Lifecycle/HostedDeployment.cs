@@ -72,6 +72,9 @@ internal sealed class HostedDeployment : IDeployment
 
     internal HostCluster Hosts { get; }
 
+    /// <summary>When the first replica began to close the tenant.</summary>
+    internal DateTimeOffset ClosedAt { get; private set; }
+
     /// <summary>Adds registrations to the hosts that start from now on.</summary>
     internal Action<CoreEngineBuilder>? Extend { get; set; }
 
@@ -199,6 +202,7 @@ internal sealed class HostedDeployment : IDeployment
     internal async Task SetTenantAsync(bool isOpen)
     {
         Closed = isOpen ? 0 : Parts.Tenant;
+        ClosedAt = isOpen ? ClosedAt : Ambient.UtcNow;
         foreach (int id in _running.Keys.Order())
         {
             await UpdateTenantAsync(id);

@@ -312,6 +312,12 @@ internal sealed class Operator(Site site, Random random)
         await site.WipeAsync([order[1]]);
         await RestartAsync(order[0]);
         bool wasClosed = Deployment.Closed != 0;
+        if (wasClosed)
+        {
+            // The survivor may have closed it first, and a forced recovery gives up what only the others had.
+            site.Clients.ForgetSince(((HostedDeployment)Deployment).ClosedAt, Parts.Tenant);
+        }
+
         bool isRecovered = await RecoverAsync();
 
         // The reply has asked to open the closed group, and to repeat the command.

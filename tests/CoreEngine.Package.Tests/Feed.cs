@@ -53,8 +53,7 @@ public sealed class Feed : IDisposable
         ["DOTNET_NOLOGO"] = "1",
         ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",
         ["MSBUILDDISABLENODEREUSE"] = "1",
-        ["UseSharedCompilation"] = "true",
-        ["SharedCompilationId"] = CompilerPipe,
+        ["UseSharedCompilation"] = "false",
     };
 
     /// <summary>Where the packages lie.</summary>
@@ -62,9 +61,6 @@ public sealed class Feed : IDisposable
 
     /// <summary>Where a restore unpacks: no cache in which an older build of the same version may lie.</summary>
     private string Cache => Path.Combine(_home, "cache");
-
-    /// <summary>Names the compiler server of all consumers. A new compiler would take half of each build.</summary>
-    private string CompilerPipe => Path.GetFileName(_home);
 
     /// <summary>Packs what was built beside this test; the work is done once.</summary>
     internal Task PackAsync() => _packing.Value;
@@ -102,18 +98,11 @@ public sealed class Feed : IDisposable
         return directory;
     }
 
-    /// <summary>Runs the SDK of this tree; no server of it outlives the feed.</summary>
+    /// <summary>Runs the SDK of this tree; no server of it outlives the call.</summary>
     internal Task<ChildResult> DotnetAsync(string directory, params string[] arguments) =>
         Shell.RunAsync(["dotnet", .. arguments], directory, SdkEnvironment);
 
-    public void Dispose()
-    {
-        string server = typeof(Feed).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(static item => item.Key == "CompilerServer").Value!;
-        _ = ChildProcess.Run(
-            ["dotnet", server, $"-pipename:{CompilerPipe}", "-shutdown"], timeout: TimeSpan.FromMinutes(1));
-        Directory.Delete(_home, recursive: true);
-    }
+    public void Dispose() => Directory.Delete(_home, recursive: true);
 
     /// <summary>The dependency as this tree was built with it, from where the build has put it.</summary>
     private void CopyDependency(string dependency)

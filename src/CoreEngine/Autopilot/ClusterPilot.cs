@@ -222,9 +222,17 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         {
             uint[] newcomers = [.. change.Add.Select(static it => it.Replica)];
             uint id = newcomers.Concat(change.Remove).FirstOrDefault();
+            string text = $"the change of replica {id} waits: {change.Status}";
+
+            // A retirement may be held up because the newcomer does not vote yet.
+            foreach (uint leaving in plan.Obstacles.Keys.Where(it => it > layout.Replicas).ToArray())
+            {
+                plan.Obstacles[leaving] += $"; {text}";
+            }
+
             foreach (uint waiting in plan.Add.Concat(plan.Retire).Concat(newcomers is [_] ? newcomers : []))
             {
-                _ = plan.Obstacles.TryAdd(waiting, $"the change of replica {id} waits: {change.Status}");
+                _ = plan.Obstacles.TryAdd(waiting, text);
             }
         }
     }

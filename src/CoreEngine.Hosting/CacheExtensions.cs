@@ -34,8 +34,10 @@ public static class CacheExtensions
         options ??= new CacheOptions();
         Func<IServiceProvider, CacheClient> client = AddClient(builder, name, Checked(options));
         configure ??= static group => group;
-        builder.AddGroup<CacheMachine>(name, group => configure(group with { NotifyFollowersEagerly = true }));
-        builder.Add<IBufferDistributedCache>(name, services => new ReplicatedCache(client(services), options));
+        builder.AddGroup<CacheMachine>(
+            name, group => configure(group with { NotifyFollowersEagerly = true }), ServiceKind.Cache);
+        builder.Add<IBufferDistributedCache>(
+            name, all => new ReplicatedCache(all.Client()?.Cache(name, options) ?? client(all), options));
         builder.Add<IDistributedCache>(
             name, services => services.GetRequiredKeyedService<IBufferDistributedCache>(name));
         return builder;
@@ -57,9 +59,11 @@ public static class CacheExtensions
         HybridCacheEntryOptions? defaultEntryOptions = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, ServiceMonitor> monitor = AddStore(builder, name, Checked(options ?? new()));
+        options ??= new();
+        Func<IServiceProvider, ServiceMonitor> monitor = AddStore(builder, name, Checked(options));
+        builder.Shared.Add(new(ServiceKind.HybridCache, name));
         builder.Add<HybridCache>(name, all => new ReplicatedHybridCache(
-            all.GetRequiredKeyedService<HybridStore>(name),
+            all.Client()?.HybridStore(name, options, monitor(all)) ?? all.GetRequiredKeyedService<HybridStore>(name),
             HybridSettings.Read(all, defaultEntryOptions),
             monitor(all),
             all));
@@ -80,10 +84,12 @@ public static class CacheExtensions
         Func<IServiceProvider, ServiceMonitor> monitor =
             AddStore(builder, name, options is null ? OfFramework : Checked(options));
         builder.Services.AddOutputCache();
-        builder.Add<IOutputCacheStore>(name, all => new ReplicatedOutputCache(
-            all.GetRequiredKeyedService<HybridStore>(name),
-            new(all.GetRequiredService<Engine>(), all.GetRequiredKeyedService<Group>(name)),
-            monitor(all)));
+        builder.Shared.Add(new(ServiceKind.OutputCache, name));
+        builder.Add(name, all => all.Client()?.OutputCache(name, options ?? OfFramework(all), monitor(all))
+            ?? new ReplicatedOutputCache(
+                all.GetRequiredKeyedService<HybridStore>(name),
+                new(all.GetRequiredService<Engine>(), all.GetRequiredKeyedService<Group>(name)),
+                monitor(all)));
         return builder;
 
         static CacheOptions OfFramework(IServiceProvider all) => new()
@@ -133,7 +139,7 @@ public static class CacheExtensions
             services.GetRequiredKeyedService<CacheMachine>(name),
             options(services),
             services.GetRequiredKeyedService<Formation>(name)));
-        builder.Services.AddSingleton<IHostedService>(Client);
+        builder.Services.AddReplicaService(Client);
         return Client;
 
         CacheClient Client(IServiceProvider services) => services.GetRequiredKeyedService<CacheClient>(name);

@@ -2,6 +2,9 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using CoreEngine.Generated;
+using CoreEngine.Recipes.Outbox;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
@@ -12,10 +15,23 @@ public sealed class CoreEngineBuilder
 {
     private readonly Dictionary<Type, ServiceDescriptor> _defaults = [];
 
-    internal CoreEngineBuilder(IServiceCollection services) => Services = services;
+    internal CoreEngineBuilder(
+        IServiceCollection services, IConfigurationSection section, Func<EngineOptions, EngineOptions>? configure) =>
+        (Services, Section, Configure) = (services, section, configure);
 
     /// <summary>The host's services.</summary>
     public IServiceCollection Services { get; }
+
+    internal IConfigurationSection Section { get; }
+
+    internal Func<EngineOptions, EngineOptions>? Configure { get; }
+
+    internal bool AllowsClients { get; set; }
+
+    internal List<SharedService> Shared { get; } = [];
+
+    /// <summary>Says of each registration that a client cannot have why that is so.</summary>
+    internal List<string> ReplicaOnly { get; } = [];
 
     internal Dictionary<string, Func<GroupOptions, GroupOptions>?> Groups { get; } = [];
 
@@ -41,12 +57,9 @@ public sealed class CoreEngineBuilder
         string name, Func<GroupOptions, GroupOptions>? configure = null)
         where TMachine : class, IStateMachine
     {
-        RequireUnused(name);
-        Groups.Add(name, configure);
-        Services.TryAddKeyedSingleton<TMachine>(name);
-        Services.AddKeyedSingleton(name, (provider, _) => HostedGroup.Open<TMachine>(provider, name));
-        Add(name, provider => provider.GetRequiredKeyedService<HostedGroup>(name).Group);
-        Add(name, provider => provider.GetRequiredKeyedService<Group>(name).As<TMachine>());
+        bool hasMethods = new[] { typeof(ReplicatedClass), typeof(ReplicatedDatabase), typeof(ReplicatedOutbox) }
+            .Any(typeof(TMachine).IsSubclassOf);
+        AddGroup<TMachine>(name, configure, hasMethods ? ServiceKind.Group : null);
         return this;
     }
 
@@ -73,6 +86,7 @@ public sealed class CoreEngineBuilder
     {
         RequireUnused(name);
         Documents.Add(name, configure);
+        ReplicaOnly.Add($"the document '{name}', whose changes need a local disk (a LocalDocument does not)");
         Add(name, provider => new HostedDocument(provider, name));
         return this;
     }
@@ -92,8 +106,12 @@ public sealed class CoreEngineBuilder
 
         _ = Leaders.Add((typeof(TService), group ?? Default));
         Services.TryAddScoped<TService>();
-        Services.TryAddSingleton(provider => new LeaderServices(provider, Leaders));
-        Services.AddHostedService(static provider => provider.GetRequiredService<LeaderServices>());
+        if (Services.All(static it => it.ServiceType != typeof(LeaderServices)))
+        {
+            Services.AddSingleton(provider => new LeaderServices(provider, Leaders))
+                .AddReplicaService(static provider => provider.GetRequiredService<LeaderServices>());
+        }
+
         return this;
     }
 
@@ -104,6 +122,29 @@ public sealed class CoreEngineBuilder
         ArgumentNullException.ThrowIfNull(configure);
         Backups = configure;
         return this;
+    }
+
+    /// <param name="kind">What the group is to a client; null if a client cannot use it.</param>
+    internal void AddGroup<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TMachine>(
+        string name, Func<GroupOptions, GroupOptions>? configure, ServiceKind? kind)
+        where TMachine : class, IStateMachine
+    {
+        RequireUnused(name);
+        Groups.Add(name, configure);
+        Services.TryAddKeyedSingleton<TMachine>(name);
+        Services.AddKeyedSingleton(name, (provider, _) => HostedGroup.Open<TMachine>(provider, name));
+        Add(name, provider => provider.GetRequiredKeyedService<HostedGroup>(name).Group);
+        Add(name, provider => provider.Client()?.Group<TMachine>(name)
+            ?? provider.GetRequiredKeyedService<Group>(name).As<TMachine>());
+        if (kind is { } shared)
+        {
+            Shared.Add(new(shared, name));
+        }
+        else
+        {
+            ReplicaOnly.Add($"the group '{name}', because only the methods of a [Replicated] class can be sent to a "
+                + $"replica, and {typeof(TMachine).Name} is none");
+        }
     }
 
     /// <summary>Registers a group only by its key, so that an application with one group can still inject that as

@@ -48,34 +48,31 @@ public static class CoreEngineExtensions
             services.AddSingleton(provider => TestReplica.ForTool(tool, provider.GetRequiredService<ILoggerFactory>()));
         }
 
-        var builder = new CoreEngineBuilder(services);
-        IConfigurationSection section = configuration as IConfigurationSection
-            ?? configuration.GetSection("CoreEngine");
+        var builder = new CoreEngineBuilder(
+            services, configuration as IConfigurationSection ?? configuration.GetSection("CoreEngine"), configure);
         services.AddLogging()
-            .AddSingleton(provider => HostSettings.Read(
-                new SettingsBinder(provider.GetService<IHostEnvironment>()?.ContentRootPath),
-                section,
-                configure,
-                builder,
-                provider.GetService<TestReplica>()))
+            .AddSingleton(builder)
+            .AddRole(builder.Section)
+            .AddSingleton(ReadSettings)
             .AddSingleton(static provider => provider.GetRequiredService<HostSettings>().Engine)
             .AddSingleton(static provider => EngineService.OpenEngine(
                 provider.GetRequiredService<HostSettings>(), provider.GetRequiredService<ILoggerFactory>()))
             .AddSingleton(static provider => new EngineService(provider))
-            .AddHostedService(static provider => provider.GetRequiredService<EngineService>())
+            .AddReplicaService(static provider => provider.GetRequiredService<EngineService>())
             .AddSingleton(static provider =>
                 new BackupService(provider, provider.GetService<TimeProvider>() ?? Ambient.Time))
-            .AddHostedService(static provider => provider.GetRequiredService<BackupService>())
-            .AddScoped(static provider => new ConsistencyContext(provider.GetRequiredService<Engine>().Cluster))
+            .AddReplicaService(static provider => provider.GetRequiredService<BackupService>())
+            .AddScoped(static provider =>
+                new ConsistencyContext(provider.Client()?.Cluster ?? provider.GetRequiredService<Engine>().Cluster))
             .AddSingleton<ConsistencyMiddleware.CacheGuard>(static _ => new())
             .AddSingleton<IStartupFilter>(static all => all.GetRequiredService<ConsistencyMiddleware.CacheGuard>())
             .Configure<OutputCacheOptions>(ConsistencyMiddleware.CacheGuard.VaryByToken)
             .AddHealthChecks()
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
             .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));
-        services.AddOptions<HealthCheckServiceOptions>().Configure<HostSettings>(static (health, settings) =>
+        services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>(static (health, all) =>
         {
-            if (settings.Backups is not null)
+            if (all.Client() is null && all.GetRequiredService<HostSettings>().Backups is not null)
             {
                 health.Registrations.Add(
                     new("coreengine-backup", static it => it.GetRequiredService<BackupService>(), null, ["ready"]));
@@ -129,6 +126,11 @@ public static class CoreEngineExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         EngineService service = endpoints.ServiceProvider.GetService<EngineService>()
             ?? throw new InvalidOperationException("Call services.AddCoreEngine before MapCoreEngineAdmin.");
+        if (endpoints.ServiceProvider.Client() is not null)
+        {
+            return endpoints.MapGroup(prefix).MapMethods("/{command}", ["GET", "POST"], HostRole.AnswerNotFoundAsync);
+        }
+
         service.HasAdmin = true;
         var admin = new AdminEndpoint(endpoints.ServiceProvider);
         IEndpointConventionBuilder builder =
@@ -147,4 +149,11 @@ public static class CoreEngineExtensions
         routes.MapHealthChecks("/ready", new() { Predicate = static check => check.Tags.Contains("ready") });
         return routes;
     }
+
+    private static HostSettings ReadSettings(IServiceProvider services) => services.Client() is null
+        ? HostSettings.Read(
+            new SettingsBinder(services.GetService<IHostEnvironment>()?.ContentRootPath),
+            services.GetRequiredService<CoreEngineBuilder>(),
+            services.GetService<TestReplica>())
+        : throw HostRole.NoEngine();
 }

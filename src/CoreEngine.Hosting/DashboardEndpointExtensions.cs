@@ -33,6 +33,11 @@ public static class DashboardEndpointExtensions
                 "The dashboard needs an engine. Call services.AddCoreEngine, or register an Engine as a singleton.");
         }
 
+        if (services.Client() is not null)
+        {
+            return endpoints.MapGet(pattern, HostRole.AnswerNotFoundAsync);
+        }
+
         var history = new ChartHistory();
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         _ = lifetime.ApplicationStarted.Register(

@@ -34,15 +34,10 @@ public static class DataProtectionExtensions
         Type standard = services.Last(static it => it.ServiceType == typeof(IKeyRingProvider)).ImplementationType
             ?? throw new InvalidOperationException("An application has one key ring. Call AddDataProtectionKeys once.");
 
-        // After a crash, a Raft replica needs a leader unless a snapshot covers its log. HotStuff replays its whole
-        // log, and would never be idle, because its snapshots add entries.
         configure ??= static group => group;
-        builder.AddGroup<KeyRingMachine>(name, group => configure(group with
-        {
-            NotifyFollowersEagerly = true,
-            Snapshots = group.Byzantine is null ? group.Snapshots with { Age = SnapshotAge } : group.Snapshots,
-        }));
-        services.AddSingleton(provider => new KeyRepository(provider.GetRequiredService<IGroup<KeyRingMachine>>()))
+        builder.AddGroup<KeyRingMachine>(name, group => configure(Tune(group)), ServiceKind.Keys);
+        services.AddSingleton(all => new KeyRepository(
+                all.Client()?.Keys(name) ?? new GroupKeyStore(all.GetRequiredService<IGroup<KeyRingMachine>>())))
             .AddSingleton<IApplicationDiscriminator>(static provider => provider.GetRequiredService<KeyRepository>())
             .AddKeyedSingleton<IXmlRepository>(name, static (it, _) => it.GetRequiredService<KeyRepository>())
             .AddSingleton(provider => CreateKeyRing(provider, options =>
@@ -51,6 +46,14 @@ public static class DataProtectionExtensions
             .Configure<KeyRepository>(static (options, repository) => options.XmlRepository = repository);
         return builder;
     }
+
+    /// <summary>After a crash, a Raft replica needs a leader unless a snapshot covers its log. HotStuff replays its
+    /// whole log, and would never be idle, because its snapshots add entries.</summary>
+    private static GroupOptions Tune(GroupOptions group) => group with
+    {
+        NotifyFollowersEagerly = true,
+        Snapshots = group.Byzantine is null ? group.Snapshots with { Age = SnapshotAge } : group.Snapshots,
+    };
 
     /// <summary>Returns the standard provider if the application has chosen another repository.</summary>
     private static IKeyRingProvider CreateKeyRing(

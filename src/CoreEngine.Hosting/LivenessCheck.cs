@@ -18,6 +18,12 @@ internal sealed class LivenessCheck(IServiceProvider services) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken)
     {
+        if (services.Client() is not null)
+        {
+            // A restart brings no replica back.
+            return Task.FromResult(HealthCheckResult.Healthy());
+        }
+
         Engine engine = services.GetRequiredService<Engine>();
         string[] causes = engine.Findings.List().CausesOf(static it => it.IsLocal);
         HealthStatus status = NeedsRestart(engine) ? HealthStatus.Unhealthy

@@ -24,8 +24,10 @@ public static class LockExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         configure ??= static group => group;
-        builder.AddGroup<LockStateMachine>(name, group => configure(group with { NotifyFollowersEagerly = true }));
-        builder.Add(name, services => new LockProvider(services.GetRequiredKeyedService<Group>(name), options));
+        builder.AddGroup<LockStateMachine>(
+            name, group => configure(group with { NotifyFollowersEagerly = true }), ServiceKind.Locks);
+        builder.Add(name, services => services.Client()?.Locks(name, options)
+            ?? new LockProvider(services.GetRequiredKeyedService<Group>(name), options));
         builder.Add<IDistributedLockProvider>(name, Provider);
         builder.Add<IDistributedSemaphoreProvider>(name, Provider);
         return builder;

@@ -60,7 +60,7 @@ public static class OutboxExtensions
                 : provider.GetRequiredKeyedService<IEffectSink>(name),
             options with { Logger = options.Logger ?? provider.GetService<ILogger<OutboxDispatcher>>() }));
         builder.Services.TryAddSingleton(static _ => new StartedDispatchers());
-        builder.Services.AddSingleton<IHostedService>(provider => new DispatcherService(provider, name));
+        builder.Services.AddReplicaService(provider => new DispatcherService(provider, name));
         return builder;
     }
 

@@ -17,6 +17,11 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken)
     {
+        if (services.Client() is { } client)
+        {
+            return client.CheckReadiness();
+        }
+
         if (!services.GetRequiredService<EngineService>().IsRunning)
         {
             return HealthCheckResult.Unhealthy(HostFindings.NotRunning);

@@ -31,8 +31,9 @@ public static class ShardedStoreExtensions
             throw new ArgumentException($"A store named '{name}' was already added.", nameof(name));
         }
 
+        builder.ReplicaOnly.Add($"the sharded store '{name}', whose transactions need the caller to be a replica");
         builder.Add(name, services => Open(services, name, options ?? new()));
-        builder.Services.AddSingleton<IHostedService>(services => new StoreService(services, name));
+        builder.Services.AddReplicaService(services => new StoreService(services, name));
         return builder;
     }
 

@@ -15,7 +15,7 @@ namespace CoreEngine.Hosting;
 /// <summary>Registers a SignalR backplane and rate limits that span all instances.</summary>
 public static class WebFarmExtensions
 {
-    private const string RateLimitGroup = "rate-limits";
+    internal const string RateLimitGroup = "rate-limits";
 
     /// <summary>Sends the messages of all hubs to the clients of all instances, at most once and in each instance's
     /// order. A send completes once the reachable instances have accepted it. The backplane stores nothing and needs no
@@ -25,9 +25,10 @@ public static class WebFarmExtensions
         ArgumentNullException.ThrowIfNull(builder);
         if (builder.Services.All(static it => it.ServiceType != typeof(Backplane)))
         {
+            builder.ReplicaOnly.Add("the SignalR backplane, because the replicas would have to wait for clients");
             var monitor = ServiceMonitor.Register(builder.Services, "signalr", "coreengine.signalr.messages");
             builder.Services.AddSingleton(all => new Backplane(all.GetRequiredService<Engine>(), monitor(all)))
-                .AddHostedService(static all => all.GetRequiredService<Backplane>())
+                .AddReplicaService(static all => all.GetRequiredService<Backplane>())
                 .AddSingleton(typeof(HubLifetimeManager<>), typeof(BackplaneHubManager<>));
         }
 
@@ -62,17 +63,19 @@ public static class WebFarmExtensions
         {
             builder.AddOwnGroup(RateLimitGroup, static () => new BucketMachine());
             services.AddSingleton(static all => new PoolSwitch(all.GetRequiredService<Engine>(), BucketsOf(all)))
-                .AddHostedService(static all => all.GetRequiredService<PoolSwitch>());
+                .AddReplicaService(static all => all.GetRequiredService<PoolSwitch>());
         }
 
         var monitor = ServiceMonitor.Register(services, policyName, "coreengine.ratelimit.requests");
-        services.AddKeyedSingleton<PartitionedRateLimiter<string>>(policyName, (all, _) => new SharedLimiter(
-            all.GetRequiredService<Engine>(),
-            BucketsOf(all),
-            all.GetRequiredService<PoolSwitch>(),
-            policyName,
-            options,
-            monitor(all)));
+        builder.Shared.Add(new(ServiceKind.RateLimit, policyName));
+        services.AddKeyedSingleton(policyName, (all, _) => all.Client()?.Limiter(policyName, options, monitor(all))
+            ?? new SharedLimiter(
+                all.GetRequiredService<Engine>(),
+                BucketsOf(all),
+                all.GetRequiredService<PoolSwitch>(),
+                policyName,
+                options,
+                monitor(all)));
         services.AddRateLimiter().AddOptions<RateLimiterOptions>().Configure<IServiceProvider>((middleware, all) =>
         {
             var limiter = all.GetRequiredKeyedService<PartitionedRateLimiter<string>>(policyName);

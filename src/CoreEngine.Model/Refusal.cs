@@ -351,6 +351,9 @@ public enum RefusalCode : byte
 
     /// <summary>A grid cannot have quorum sizes. Arguments: the election size, the commit size.</summary>
     GridWithQuorumSizes = 88,
+
+    /// <summary>This instance is a client, and no replica took the call in time.</summary>
+    NoReplica = 207,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

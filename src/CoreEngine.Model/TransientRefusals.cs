@@ -9,7 +9,7 @@ internal static class TransientRefusals
     // TooFewCopies is absent: its change has taken effect, so a retry would apply it twice.
     private static ReadOnlySpan<RefusalCode> Codes =>
     [
-        NoLeader, NotLeader, NoQuorum, NoAnchor, Superseded, DiskStalled, LogDamaged, TooFewReachable,
+        NoLeader, NotLeader, NoQuorum, NoAnchor, Superseded, DiskStalled, LogDamaged, TooFewReachable, NoReplica,
         QueueFull, UncommittedFull, LinkFull, LogFull, MemoryFull, SessionsFull, StateMachineBusy,
         LeaseNotHeld, NotFresh, NotReached, KeyUnavailable, NoCheckpointQuorum, MemberUnreachable, MemberLags,
         ChangeInProgress, LearnerLags, TransferInProgress, TransferTargetSilent, TransferTimedOut, LeadershipMoved,

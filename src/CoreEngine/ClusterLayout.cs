@@ -23,7 +23,7 @@ internal sealed record ClusterLayout(int Replicas, string Address)
     /// <returns>0 after a mistake.</returns>
     internal uint Identify(uint configured, string hostName, Action<string, string> fail)
     {
-        uint[] named = Array.FindAll(AllIds, id => Names(id, hostName));
+        uint[] named = ReplicasOn(hostName);
         uint replica = configured == 0 && named is [var only] ? only : configured;
         (string Key, string Error)? mistake = FindMistake(replica) ?? named switch
         {
@@ -40,6 +40,9 @@ internal sealed record ClusterLayout(int Replicas, string Address)
 
         return mistake is null ? replica : 0;
     }
+
+    /// <summary>The IDs whose address names this host.</summary>
+    internal uint[] ReplicasOn(string hostName) => Array.FindAll(AllIds, id => Names(id, hostName));
 
     /// <summary>Turns the layout on, and puts the replica's number into its paths.</summary>
     internal EngineOptions Expand(EngineOptions options) => options with

@@ -66,19 +66,20 @@ public sealed class ConsistencyContext(ClusterId cluster)
     {
         ArgumentNullException.ThrowIfNull(group);
         VerifyCluster(group.Runtime.Context.Shard.Log.Identity.Cluster, nameof(group));
-        lock (_lock)
-        {
-            return Find(new(PositionKind.Group, group.Number), group.History) is { } known ? Read.AtLeast(known.Log)
-                : _positions.HasDropped(PositionKind.Group) ? Read.Linearizable
-                : Read.Local;
-        }
+        return ForGroup(group.Number, group.History);
     }
 
     /// <inheritdoc cref="For(Group)"/>
     public Read For<TMachine>(IGroup<TMachine> group)
     {
         ArgumentNullException.ThrowIfNull(group);
-        return For(group.Group);
+        if (group is not IRemoteGroup remote)
+        {
+            return For(group.Group);
+        }
+
+        VerifyCluster(remote.Cluster, nameof(group));
+        return remote.Identity is var (id, history) ? ForGroup(id, history) : Read.Linearizable;
     }
 
     /// <summary>The level that includes what the client has written to or read from a document: AtLeast its position,
@@ -214,6 +215,16 @@ public sealed class ConsistencyContext(ClusterId cluster)
         if (actual != cluster)
         {
             throw new ArgumentException($"This context is for cluster {cluster}. Use another for {actual}.", parameter);
+        }
+    }
+
+    private Read ForGroup(uint id, ulong history)
+    {
+        lock (_lock)
+        {
+            return Find(new(PositionKind.Group, id), history) is { } known ? Read.AtLeast(known.Log)
+                : _positions.HasDropped(PositionKind.Group) ? Read.Linearizable
+                : Read.Local;
         }
     }
 

@@ -148,8 +148,13 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         (await this[replica].GetRequiredService<HealthCheckService>()
             .CheckHealthAsync(check => check.Tags.Contains(tag))).Entries.Values.Single();
 
-    internal Task UntilAsync(int replica, string tag, HealthStatus status) =>
-        Polling.UntilAsync(async () => (await CheckAsync(replica, tag)).Status == status);
+    internal async Task UntilAsync(int replica, string tag, HealthStatus status)
+    {
+        HealthReportEntry last = default;
+        Exception? error = await Record.ExceptionAsync(
+            () => Polling.UntilAsync(async () => (last = await CheckAsync(replica, tag)).Status == status));
+        Assert.True(error is null, $"host {replica} is {last.Status}, not {status}: {last.Description}\n{error}");
+    }
 
     internal Uri UrlOf(int replica) => new(((WebApplication)_hosts[replica]).Urls.Single());
 

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Net;
@@ -26,6 +27,8 @@ internal sealed class InProcessServer : HttpMessageHandler, IServer
         {
             TContext context = application.CreateContext(features);
             await application.ProcessRequestAsync(context);
+            var response = (Response)features.GetRequiredFeature<IHttpResponseFeature>();
+            await Task.WhenAll(response.Starting.Select(static callback => callback()));
             application.DisposeContext(context, null);
         };
         return Task.CompletedTask;
@@ -57,11 +60,20 @@ internal sealed class InProcessServer : HttpMessageHandler, IServer
         features.Set<IHttpResponseFeature>(response);
         features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(output));
         await _serve!(features);
-        return new((HttpStatusCode)response.StatusCode) { Content = new ByteArrayContent(output.ToArray()) };
+        var reply = new HttpResponseMessage((HttpStatusCode)response.StatusCode);
+        _ = reply.Headers.TryAddWithoutValidation("Set-Cookie", (IEnumerable<string?>)response.Headers.SetCookie);
+        reply.Content = new ByteArrayContent(output.ToArray());
+        return reply;
     }
 
     private sealed class Response(MemoryStream output) : HttpResponseFeature
     {
         public override bool HasStarted => output.Length > 0;
+
+        /// <summary>They run at the end, because nothing is sent before.</summary>
+        internal List<Func<Task>> Starting { get; } = [];
+
+        public override void OnStarting(Func<object, Task> callback, object state) =>
+            Starting.Add(() => callback(state));
     }
 }

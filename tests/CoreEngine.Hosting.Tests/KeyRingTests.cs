@@ -296,7 +296,7 @@ public class KeyRingTests
         _ = Protect(cluster[1]);
         var group = new GatedGroup(cluster.Group<KeyRingMachine>());
         IKeyRingProvider hosted = cluster[1].GetRequiredService<IKeyRingProvider>();
-        var repository = new KeyRepository(group);
+        var repository = new KeyRepository(new GroupKeyStore(group));
         await UntilAsync(() => repository.TryCatchUp() is null);
         IKeyRing ring = new LiveKeyRing(repository, Keys(cluster[1]), new(), _ => hosted).GetCurrentKeyRing();
         bool Waits(Guid key)

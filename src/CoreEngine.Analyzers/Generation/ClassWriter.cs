@@ -86,9 +86,9 @@ internal sealed class ClassWriter(Unit unit)
         List<string> members = Base is "CoreEngine.ReplicatedDatabase"
             ? []
             : [$"model.AddState(this, {_codecs.Objects.OfFields(_type, _type, isMachine: true)});"];
-        members.AddRange(methods.Where(static it => !it.IsQuery).Select(static it => it.IsAlarm
+        members.AddRange(methods.Select(static it => it.IsAlarm
             ? $"model.AddAlarm(Methods.@{it.Symbol.Name}, () => this.@{it.Due});"
-            : $"model.AddCommand(Methods.@{it.Symbol.Name});"));
+            : $"model.AddMethod(Methods.@{it.Symbol.Name});"));
         string parent = HasEngineBase ? "" : " : global::CoreEngine.Generated.ReplicatedClass";
         return Code.Block(
             $"sealed {Head(_type)}{parent}",

@@ -24,31 +24,33 @@ internal static class CertificatesCommand
             "--new-authority",
             "Only creates a new CA and adds it to trust.pem. Later runs issue certificates from it.");
         var dropOld = Syntax.Option<bool>("--drop-old-authorities", "Only removes older CAs from trust.pem.");
+        var client = Syntax.Option<bool>(
+            "--client", "Also issues client.pem, for instances without a disk. Later runs renew it.");
         var command = new Command(
             "certificates",
             "Creates a test CA and a certificate for each replica. Run it again to renew the certificates.")
         {
-            cluster, replicas, directory, days, newAuthority, dropOld,
+            cluster, replicas, directory, days, newAuthority, dropOld, client,
         };
         command.SetAction(parsed => Run(
             FormatCommand.ReadCluster(cluster.Name, parsed.GetRequiredValue(cluster))!.Value,
             parsed.RequireRange(replicas, 1, ReplicasTop),
             parsed.GetRequiredValue(directory),
             TimeSpan.FromDays(parsed.RequireRange(days, 1, DaysTop)),
-            parsed.GetValue(newAuthority),
-            parsed.GetValue(dropOld)));
+            (parsed.GetValue(newAuthority), parsed.GetValue(dropOld), parsed.GetValue(client))));
         return command;
     }
 
     private static int Run(
-        ClusterId cluster, int replicas, string directory, TimeSpan life, bool newAuthority, bool dropOld)
+        ClusterId cluster, int replicas, string directory, TimeSpan life, (bool, bool, bool) flags)
     {
+        (bool newAuthority, bool dropOld, bool hasClient) = flags;
         var files = new TestCertificateFiles(directory);
         try
         {
             if (!newAuthority && !dropOld)
             {
-                return Issue(files, cluster, replicas, directory, life);
+                return Issue(files, cluster, replicas, directory, life, hasClient);
             }
 
             if (!File.Exists(files.Authority))
@@ -68,7 +70,7 @@ internal static class CertificatesCommand
     }
 
     private static int Issue(
-        TestCertificateFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life)
+        TestCertificateFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life, bool hasClient)
     {
         if (File.Exists(files.Trust) && !File.Exists(files.AuthorityKey))
         {
@@ -86,6 +88,12 @@ internal static class CertificatesCommand
         Console.WriteLine(
             $"{(isNew ? "created a CA and" : "renewed")} the certificates of replicas 1 to {replicas} of cluster "
             + $"{cluster} in {directory}, valid for {life.TotalDays:0} days");
+        if (files.Of(PeerName.Client) is var client && (hasClient || File.Exists(client.Certificate)))
+        {
+            files.Issue(cluster, PeerName.Client, life);
+            Console.WriteLine($"issued {client.Certificate} and {client.Key}, which all clients may share");
+        }
+
         Console.WriteLine(
             "for testing only: anyone who can read authority.key can issue certificates that the replicas trust");
         if (isNew)

@@ -18,6 +18,9 @@ internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Tok
 
     internal bool IsRead { get; init; }
 
+    /// <summary>The caller only renews an entry, so its value need not travel.</summary>
+    internal bool SkipsValue { get; init; }
+
     internal TimeSpan Left => Timeout - Ambient.Time.GetElapsedTime(Start);
 
     internal bool IsLate => Left <= TimeSpan.Zero;

@@ -15,7 +15,7 @@ namespace CoreEngine.Hosting.Caching;
 
 /// <summary>Reads and writes the cache's group with retries, and advances its time while it is idle.</summary>
 internal sealed class CacheClient(Group group, CacheMachine machine, CacheOptions options, Formation? formation = null)
-    : BackgroundService
+    : BackgroundService, ICacheAccess
 {
     /// <summary>Twice the largest value, so that a write does not evict itself while memory is short.</summary>
     private const long ShortSizeLimitMin = 8 * 1024 * 1024;
@@ -44,11 +44,10 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>Estimates the timestamp that a command would get now.</summary>
     internal long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
 
-    /// <summary>Finds an entry, and makes sure that a sliding one lives for another period.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="select">Makes the result, so that callers need no task of their own.</param>
-    /// <param name="call">How to wait.</param>
-    internal async Task<T> ReadAsync<T>(string key, Func<byte[]?, T> select, CacheCall call)
+    Task ICacheAccess.WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CacheCall call) =>
+        WriteAsync(command, value, call);
+
+    public async Task<T> ReadAsync<T>(string key, Func<byte[]?, T> select, CacheCall call)
     {
         call.Token.ThrowIfCancellationRequested();
         if (formation is { IsHostStarting: true, IsPending: true })

@@ -6,10 +6,11 @@ using System.Threading.Tasks;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>When a value was made, which decides whether a later change has outdated it.</summary>
-/// <param name="Watch">Null for a write that holds whatever has changed.</param>
+/// <param name="Watch">Null on a client, and for a write that holds whatever has changed.</param>
 /// <param name="Tags">The value's tags.</param>
 /// <param name="Ticket">Orders the calls of this process.</param>
-internal readonly record struct ValueOrigin(ChangeWatch? Watch, string[] Tags, long Ticket);
+/// <param name="Miss">Takes the place of the watch on a client.</param>
+internal readonly record struct ValueOrigin(ChangeWatch? Watch, string[] Tags, long Ticket, HybridMiss? Miss = null);
 
 /// <summary>One call of a factory, which concurrent misses share. It is cancelled when all of them are.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and the factory may keep its token")]
@@ -28,8 +29,8 @@ internal sealed class FactoryRun(ValueOrigin origin)
 
     internal TaskCompletionSource<HybridItem> Result { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    internal bool Serves(long ticket, HybridIndex index, bool isFresh) =>
-        origin.Ticket > ticket || (isFresh && IsTracked && origin.Watch!.IsCurrent(index));
+    internal bool Serves(long ticket, IHybridStore store, in HybridLookup lookup) =>
+        origin.Ticket > ticket || (lookup.IsFresh && IsTracked && store.IsCurrent(origin, lookup));
 
     internal bool TryJoin()
     {

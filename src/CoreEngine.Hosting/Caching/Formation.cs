@@ -13,7 +13,8 @@ namespace CoreEngine.Hosting.Caching;
 /// <remarks>Instances that are deployed together start minutes apart, and an exception would stop the host.</remarks>
 internal sealed class Formation(IServiceProvider services, Group group)
 {
-    private static readonly TimeSpan WaitMax = TimeSpan.FromMinutes(5);
+    internal static readonly TimeSpan WaitMax = TimeSpan.FromMinutes(5);
+
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(2);
 

@@ -34,6 +34,9 @@ internal sealed class HybridIndex
     private readonly Lock _watchGate = new();
     private long _position;
 
+    /// <summary>Not replicated: no tag was removed after this position.</summary>
+    private long _tagRemovedAt;
+
     /// <summary>The number of unconditional writes and removals in the log so far.</summary>
     internal long Position => Volatile.Read(ref _position);
 
@@ -52,6 +55,10 @@ internal sealed class HybridIndex
 
         return last > since;
     }
+
+    /// <summary>A position after which neither the key nor any tag has changed.</summary>
+    internal long ChangedAt(string key) =>
+        long.Max(Volatile.Read(ref _tagRemovedAt), Volatile.Read(ref SlotOf(key, isTag: false)));
 
     /// <summary>Decides whether a value may be stored, and records it if it is a change.</summary>
     internal bool Admit(string key, byte[] value)
@@ -82,6 +89,7 @@ internal sealed class HybridIndex
             }
 
             Volatile.Write(ref SlotOf(name, isTag), next);
+            Volatile.Write(ref _tagRemovedAt, isTag ? next : _tagRemovedAt);
             Volatile.Write(ref _position, next);
         }
     }
@@ -172,7 +180,7 @@ internal sealed class HybridIndex
             _changes[i] = BinaryPrimitives.ReadInt64LittleEndian(bytes[(i * sizeof(long))..]);
         }
 
-        _position = _changes.Max();
+        _position = _tagRemovedAt = _changes.Max();
     }
 
     private CacheTag Acquire(string name)

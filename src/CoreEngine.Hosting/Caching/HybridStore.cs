@@ -10,11 +10,7 @@ using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace CoreEngine.Hosting.Caching;
 
-/// <summary>A value to store. Its bytes begin with a <see cref="HybridValue"/>.</summary>
-internal sealed record HybridWrite(
-    string Key, ReadOnlyMemory<byte> Bytes, HybridItem Item, ValueOrigin Origin, Flags Flags, TimeSpan Expiration);
-
-/// <summary>Where a hybrid cache keeps its entries: in the group, or in this process if their flags say so.</summary>
+/// <summary>A replica keeps a hybrid cache's entries in the group, or in this process if their flags say so.</summary>
 internal sealed class HybridStore(
     Engine engine,
     Group group,
@@ -22,7 +18,7 @@ internal sealed class HybridStore(
     CacheClient client,
     Formation formation,
     CacheOptions options,
-    ServiceMonitor monitor) : IDisposable
+    ServiceMonitor monitor) : IHybridStore, IDisposable
 {
     private const Flags NoReads = Flags.DisableLocalCacheRead | Flags.DisableDistributedCacheRead;
     private const string Consequence = "runs its factories or endpoints and stores nothing";
@@ -31,7 +27,7 @@ internal sealed class HybridStore(
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
 
     /// <summary>A caller that has its value does not wait longer for it to be stored.</summary>
-    private static readonly TimeSpan FillWait = TimeSpan.FromSeconds(1);
+    internal static readonly TimeSpan FillWait = TimeSpan.FromSeconds(1);
 
     private readonly QuorumWatch _quorum = new(engine, group, monitor);
     private readonly Read _level = options.Read.Within(options.Read.Timeout ?? options.Timeout);
@@ -44,31 +40,39 @@ internal sealed class HybridStore(
     /// <summary>When a change first found the group new although no peer lacked it, or 0.</summary>
     private long _expectedSince;
 
-    /// <summary>Whether the replica's state is fresh enough as it is.</summary>
-    internal bool ReadsLocally =>
+    public bool ReadsLocally =>
         _level.Level == ReadLevel.Local && group is { Fault: null, HasLeft: false } && _quorum.HasFormed;
 
     internal HybridIndex Index => machine.Table.Hybrid!;
 
+    internal Group Group => group;
+
+    internal CacheOptions Options => options;
+
     public void Dispose() => _local.Dispose();
 
-    internal long NextTicket() => Interlocked.Increment(ref _tickets);
+    internal static bool MayReadShared(Flags flags) =>
+        (flags & NoReads) != NoReads && !flags.HasFlag(Flags.DisableDistributedCache);
+
+    public long NextTicket() => Interlocked.Increment(ref _tickets);
 
     [SuppressMessage("Reliability", "CA2000", Justification = "the caller disposes the watch")]
-    internal ValueOrigin OriginOf(string key, string[] tags) => new(Index.Watch(key, tags), tags, NextTicket());
+    public ValueOrigin OriginOf(string key, string[] tags, in HybridLookup lookup) =>
+        new(Index.Watch(key, tags), tags, NextTicket());
 
-    /// <summary>Waits until the replica is as fresh as the read level demands. False if it cannot be.</summary>
-    internal async ValueTask<bool> CatchUpAsync(CancellationToken token)
+    public bool IsCurrent(in ValueOrigin origin, in HybridLookup lookup) => origin.Watch!.IsCurrent(Index);
+
+    public async ValueTask<HybridLookup> LookUpAsync(string key, Flags flags, CancellationToken token)
     {
         if (ReadsLocally)
         {
-            return true;
+            return new(true, Find(key, flags));
         }
 
         if (!_quorum.HasFormed)
         {
             _quorum.Fail(Consequence, "The group forms once every replica has added it.");
-            return false;
+            return default;
         }
 
         long start = Ambient.Time.GetTimestamp();
@@ -77,14 +81,14 @@ internal sealed class HybridStore(
             ReadResult read = await group.ReadAsync(level, token).ConfigureAwait(false);
             if (read.IsGranted)
             {
-                return true;
+                return new(true, Find(key, flags));
             }
 
             TimeSpan left = _level.Timeout!.Value - Ambient.Time.GetElapsedTime(start);
             if (left <= RetryDelay || !read.Refusal.IsTransient)
             {
                 _quorum.Fail(Consequence, $"{read.Refusal}");
-                return false;
+                return default;
             }
 
             level = level.Within(left);
@@ -93,11 +97,12 @@ internal sealed class HybridStore(
 
         // A weaker level or a fallback may be granted without a quorum.
         bool needsQuorum = _level is { Level: ReadLevel.Linearizable, FallbackAge: null };
-        return !needsQuorum
+        bool isFresh = !needsQuorum
             && (await group.ReadAsync(_level.Within(RetryDelay), token).ConfigureAwait(false)).IsGranted;
+        return isFresh ? new(true, Find(key, flags)) : default;
     }
 
-    internal HybridItem? Find(string key, Flags flags)
+    public HybridItem? Find(string key, Flags flags)
     {
         if (_hasLocal && (flags & Flags.DisableLocalCacheRead) == 0
             && _local.Get<HybridWrite>(key) is { } local && local.Origin.Watch!.IsCurrent(Index))
@@ -105,11 +110,10 @@ internal sealed class HybridStore(
             return local.Item;
         }
 
-        bool mayRead = (flags & NoReads) != NoReads && !flags.HasFlag(Flags.DisableDistributedCache);
-        return mayRead && Index.Find(key) is { } item && item.Deadline > client.LogTime ? item : null;
+        return MayReadShared(flags) && Index.Find(key) is { } item && item.Deadline > client.LogTime ? item : null;
     }
 
-    internal async Task SetAsync(HybridWrite write, CancellationToken token)
+    public async Task SetAsync(HybridWrite write, CancellationToken token)
     {
         token.ThrowIfCancellationRequested();
         if (write.Flags.HasFlag(Flags.DisableDistributedCacheWrite))
@@ -118,11 +122,7 @@ internal sealed class HybridStore(
             return;
         }
 
-        ReplicatedCache.CheckSize(write.Bytes.Length, options);
-        var set = new CacheCommand(CacheOperation.Set, write.Key)
-        {
-            Relative = (long)Math.Ceiling(write.Expiration.TotalMilliseconds),
-        };
+        CacheCommand set = CommandOf(write.Key, write.Bytes.Length, write.Expiration, options);
         if (write.Origin.Watch is null)
         {
             await ChangeAsync(set, write.Bytes, token).ConfigureAwait(false);
@@ -148,9 +148,7 @@ internal sealed class HybridStore(
         }
     }
 
-    /// <summary>Stores a factory's result. A failure is logged, because the caller has its value all the same.
-    /// </summary>
-    internal async Task FillAsync(HybridWrite write)
+    public async Task FillAsync(HybridWrite write)
     {
         if (!_quorum.IsDown)
         {
@@ -177,13 +175,19 @@ internal sealed class HybridStore(
     }
 
     /// <summary>A cache whose group is still being added has nothing that a change could outdate.</summary>
-    internal async Task ChangeAsync(CacheCommand command, ReadOnlyMemory<byte> value, CancellationToken token)
+    public async Task ChangeAsync(CacheCommand command, ReadOnlyMemory<byte> value, CancellationToken token)
     {
         if (_quorum.HasFormed || !await IsBeingAddedAsync(token).ConfigureAwait(false))
         {
             _ = await client.WriteAsync(command, new(value), CacheCall.Async(token)).ConfigureAwait(false);
             monitor.EndOutage();
         }
+    }
+
+    internal static CacheCommand CommandOf(string key, int bytes, TimeSpan expiration, CacheOptions limits)
+    {
+        ReplicatedCache.CheckSize(bytes, limits);
+        return new(CacheOperation.Set, key) { Relative = (long)Math.Ceiling(expiration.TotalMilliseconds) };
     }
 
     /// <summary>The watch vouches for the value up to this replica's position. The group checks the changes after it,

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Caching.Distributed;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>Checks the arguments of ASP.NET Core's cache interfaces and turns the calls into commands.</summary>
-internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings) : IBufferDistributedCache
+internal sealed class ReplicatedCache(ICacheAccess client, CacheOptions settings) : IBufferDistributedCache
 {
     public byte[]? Get(string key) => Find(key)?.AsSpan().ToArray();
 
@@ -22,10 +22,9 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
         string key, IBufferWriter<byte> destination, CancellationToken token = default) =>
         CopyAsync(key, destination, CacheCall.Async(token));
 
-    public void Refresh(string key) => Find(key);
+    public void Refresh(string key) => Ambient.Block(RenewAsync(key, CacheCall.Blocking));
 
-    public Task RefreshAsync(string key, CancellationToken token = default) =>
-        client.ReadAsync(Checked(key), static value => value is not null, CacheCall.Async(token));
+    public Task RefreshAsync(string key, CancellationToken token = default) => RenewAsync(key, CacheCall.Async(token));
 
     public void Remove(string key) => Write(new CacheCommand(CacheOperation.Remove, Checked(key)), default);
 
@@ -63,7 +62,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
         }
     }
 
-    private static string Checked(string key)
+    internal static string Checked(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
         return key.Length <= CacheKey.LengthMax ? key : throw new ArgumentException(
@@ -74,6 +73,9 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
 
     private byte[]? Find(string key) =>
         Ambient.Block(client.ReadAsync(Checked(key), static value => value, CacheCall.Blocking));
+
+    private Task<bool> RenewAsync(string key, CacheCall call) =>
+        client.ReadAsync(Checked(key), static value => value is not null, call with { SkipsValue = true });
 
     private void Write(CacheCommand command, ReadOnlySequence<byte> value) =>
         Ambient.Block(client.WriteAsync(command, value, CacheCall.Blocking));

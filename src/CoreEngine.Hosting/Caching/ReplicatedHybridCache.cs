@@ -12,10 +12,10 @@ using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace CoreEngine.Hosting.Caching;
 
-/// <summary>The framework's contract on a <see cref="HybridStore"/>: arguments, serializers and shared factories.
+/// <summary>The framework's contract on an <see cref="IHybridStore"/>: arguments, serializers and shared factories.
 /// </summary>
 internal sealed class ReplicatedHybridCache(
-    HybridStore store, HybridSettings settings, ServiceMonitor monitor, IServiceProvider services)
+    IHybridStore store, HybridSettings settings, ServiceMonitor monitor, IServiceProvider services)
     : HybridCache
 {
     private const int ParallelRemovalsMax = 256;
@@ -63,7 +63,7 @@ internal sealed class ReplicatedHybridCache(
         if (FlagsOf(options).HasFlag(Flags.DisableDistributedCacheWrite))
         {
             // An earlier change that arrived later would outdate this local entry.
-            _ = await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            _ = await store.LookUpAsync(key, Flags.DisableDistributedCache, cancellationToken).ConfigureAwait(false);
         }
 
         var origin = new ValueOrigin(Watch: null, Checked(tags), store.NextTicket());
@@ -75,7 +75,7 @@ internal sealed class ReplicatedHybridCache(
         }
 
         bool isLocal = write.Flags.HasFlag(Flags.DisableDistributedCacheWrite);
-        using ChangeWatch? watch = isLocal ? store.Index.Watch(key, origin.Tags) : null;
+        using ChangeWatch? watch = isLocal ? store.OriginOf(key, origin.Tags, default).Watch : null;
         write = isLocal ? write with { Origin = origin with { Watch = watch } } : write;
         await store.SetAsync(write, cancellationToken).ConfigureAwait(false);
     }
@@ -166,14 +166,13 @@ internal sealed class ReplicatedHybridCache(
         CancellationToken token)
     {
         Flags flags = FlagsOf(options);
-        bool isFresh = await store.CatchUpAsync(token).ConfigureAwait(false);
-        HybridItem? seen = isFresh ? store.Find(key, flags) : null;
-        if (TryHit(seen, flags, out T value))
+        HybridLookup lookup = await store.LookUpAsync(key, flags, token).ConfigureAwait(false);
+        if (TryHit(lookup.Item, flags, out T value))
         {
             return value;
         }
 
-        monitor.Count(isFresh ? "miss" : "bypass");
+        monitor.Count(lookup.IsFresh ? "miss" : "bypass");
         if (flags.HasFlag(Flags.DisableUnderlyingData))
         {
             return default!;
@@ -181,7 +180,7 @@ internal sealed class ReplicatedHybridCache(
 
         string[] all = Checked(tags);
         (FactoryRun? run, bool isOwn) =
-            await JoinAsync((key, flags, typeof(T)), all, isFresh, seen, token).ConfigureAwait(false);
+            await JoinAsync((key, flags, typeof(T)), all, lookup, token).ConfigureAwait(false);
         if (run is null)
         {
             return await ReadAsync(key, state, factory, options, all, token).ConfigureAwait(false);
@@ -199,28 +198,29 @@ internal sealed class ReplicatedHybridCache(
     /// then shares only a run that begins after it.</summary>
     /// <returns>No run if a value has been stored since the call looked.</returns>
     private async Task<(FactoryRun? Run, bool IsOwn)> JoinAsync(
-        (string Key, Flags Flags, Type) id, string[] tags, bool isFresh, HybridItem? seen, CancellationToken token)
+        (string Key, Flags Flags, Type) id, string[] tags, HybridLookup lookup, CancellationToken token)
     {
+        bool isFresh = lookup.IsFresh;
         long ticket = store.NextTicket();
         for (bool mayWait = !isFresh; ; mayWait = false)
         {
             FactoryRun? run;
             lock (_runs)
             {
-                if (isFresh && store.Find(id.Key, id.Flags) is { } stored && stored != seen)
+                if (isFresh && store.Find(id.Key, id.Flags) is { } stored && stored != lookup.Item)
                 {
                     return default;
                 }
 
                 run = _runs.GetValueOrDefault(id);
-                if (run is not null && run.Serves(ticket, store.Index, isFresh) && run.TryJoin())
+                if (run is not null && run.Serves(ticket, store, lookup) && run.TryJoin())
                 {
                     return (run, false);
                 }
 
                 if (!mayWait || run is null)
                 {
-                    return (_runs[id] = new FactoryRun(store.OriginOf(id.Key, tags)) { IsTracked = isFresh }, true);
+                    return (_runs[id] = new(store.OriginOf(id.Key, tags, lookup)) { IsTracked = isFresh }, true);
                 }
             }
 
@@ -249,7 +249,7 @@ internal sealed class ReplicatedHybridCache(
             }
         }
 
-        run.Origin.Watch!.Dispose();
+        run.Origin.Watch?.Dispose();
         run.Result.SetFromTask(result);
 
         async Task<HybridItem> CreateAsync()

@@ -14,13 +14,17 @@ namespace CoreEngine.Hosting.Caching;
 internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barrier, ServiceMonitor monitor)
     : IOutputCacheStore
 {
-    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
+    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken) =>
+        (await FindAsync(key, cancellationToken).ConfigureAwait(false))?.ToArray();
+
+    /// <summary>Shares the state's bytes.</summary>
+    internal async ValueTask<ReadOnlyMemory<byte>?> FindAsync(string key, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
-        bool isFresh = await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        HybridItem? item = isFresh ? store.Find(NameOf(key), default) : null;
+        (bool isFresh, HybridItem? item, _) =
+            await store.LookUpAsync(NameOf(key), default, cancellationToken).ConfigureAwait(false);
         monitor.Count(item is not null ? "hit" : isFresh ? "miss" : "bypass");
-        return item?.Bytes.ToArray();
+        return item?.Bytes;
     }
 
     public async ValueTask SetAsync(
@@ -39,9 +43,9 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barr
 
         // The response is complete, so no eviction that arrives during the waits below may be undone.
         key = NameOf(key);
-        ValueOrigin origin = store.OriginOf(key, names);
+        ValueOrigin origin = store.OriginOf(key, names, default);
         using ChangeWatch? watch = origin.Watch;
-        if (!await store.CatchUpAsync(cancellationToken).ConfigureAwait(false))
+        if (!(await store.LookUpAsync(key, default, cancellationToken).ConfigureAwait(false)).IsFresh)
         {
             return;
         }

@@ -31,12 +31,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
         options = SeparateSelf(options) with
         {
             Directory = binder.FullPath(options.Directory),
-            TransportSecurity = options.TransportSecurity is not { } tls ? null : tls with
-            {
-                CertificateFile = FindFile(nameof(tls.CertificateFile), tls.CertificateFile),
-                KeyFile = FindFile(nameof(tls.KeyFile), tls.KeyFile),
-                TrustFile = FindFile(nameof(tls.TrustFile), tls.TrustFile),
-            },
+            TransportSecurity = FindFiles(options.TransportSecurity),
         };
         RequireReachable(options);
         binder.Validate(section, () => OptionsCheck.Verify(DurationLimits.Apply(options)));
@@ -46,12 +41,27 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     /// <summary>Keeps the tuning, and still reports mistakes in it.</summary>
     internal EngineOptions Read(TestReplica test, Func<EngineOptions, EngineOptions>? configure, string[] otherKeys)
     {
-        var options = new EngineOptions { Replica = 1, Directory = "", Listen = NoListen };
-        options = binder.Bind(section, options, [.. AddressKeys, .. otherKeys]);
-        options = test.Adapt(configure?.Invoke(options) ?? options);
+        EngineOptions options = test.Adapt(ReadTuning(configure, otherKeys));
         binder.Validate(section, () => OptionsCheck.Verify(DurationLimits.Apply(options)));
         return options;
     }
+
+    /// <summary>Reads all but the replicas' addresses, and accepts a client's settings.</summary>
+    internal EngineOptions ReadTuning(Func<EngineOptions, EngineOptions>? configure, string[] otherKeys)
+    {
+        var options = new EngineOptions { Replica = 1, Directory = "", Listen = NoListen };
+        string[] skipped = HostRole.IsClient(section) ? [nameof(options.Replica)] : [];
+        options = binder.Bind(section, options, [.. AddressKeys, .. otherKeys, .. skipped]);
+        return configure?.Invoke(options) ?? options;
+    }
+
+    /// <summary>Makes the paths absolute, and reports missing files.</summary>
+    internal TransportSecurity? FindFiles(TransportSecurity? tls) => tls is null ? null : tls with
+    {
+        CertificateFile = FindFile(nameof(tls.CertificateFile), tls.CertificateFile),
+        KeyFile = FindFile(nameof(tls.KeyFile), tls.KeyFile),
+        TrustFile = FindFile(nameof(tls.TrustFile), tls.TrustFile),
+    };
 
     private EngineOptions ApplyLayout(EngineOptions options)
     {
@@ -96,7 +106,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     }
 
     /// <summary>Accepts a map from ID to address, or a list of objects shaped like <see cref="Peer"/>.</summary>
-    private IEnumerable<Peer> ReadPeers()
+    internal IEnumerable<Peer> ReadPeers()
     {
         foreach (IConfigurationSection entry in binder.Children(section.GetSection("Peers")))
         {

@@ -15,6 +15,13 @@ namespace CoreEngine.Hosting.Configuration;
 /// <summary>The validated settings of an engine, its groups and its documents.</summary>
 internal sealed class HostSettings
 {
+    /// <summary>The keys beside those of <see cref="EngineOptions"/> and the replicas' addresses.</summary>
+    internal static readonly string[] OwnKeys =
+    [
+        nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile), nameof(Backups),
+        nameof(Delete), nameof(Groups), nameof(Documents), nameof(LoneStartWait), HostRole.ClientAddress,
+    ];
+
     private readonly SettingsBinder _binder;
     private readonly IConfigurationSection _section;
     private readonly Dictionary<uint, string> _names = [];
@@ -85,20 +92,13 @@ internal sealed class HostSettings
     /// <summary>Where each group's keys were loaded from, unless they were given in code.</summary>
     internal Dictionary<GroupKeys, string> KeyDirectories { get; } = [];
 
-    internal static HostSettings Read(
-        SettingsBinder binder,
-        IConfigurationSection section,
-        Func<EngineOptions, EngineOptions>? configure,
-        CoreEngineBuilder builder,
-        TestReplica? test)
+    internal static HostSettings Read(SettingsBinder binder, CoreEngineBuilder builder, TestReplica? test)
     {
-        string[] ownKeys =
-        [
-            nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile),
-            nameof(Backups), nameof(Delete), nameof(Groups), nameof(Documents), nameof(LoneStartWait),
-        ];
+        (IConfigurationSection section, var configure) = (builder.Section, builder.Configure);
         var reader = new EngineSettings(binder, section);
-        EngineOptions engine = test is null ? reader.Read(configure, ownKeys) : reader.Read(test, configure, ownKeys);
+        EngineOptions engine = test is null ? reader.Read(configure, OwnKeys) : reader.Read(test, configure, OwnKeys);
+        bool hasPort = SettingsBinder.IsSet(section.GetSection(HostRole.ClientAddress));
+        binder.Require(builder.AllowsClients || !hasPort, section, HostRole.ClientAddress, HostRole.MissingPackage);
         var settings = new HostSettings(binder, section, engine, test);
         binder.RequireKnownKeys(section.GetSection(nameof(Groups)), builder.Groups.Keys);
         binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);

@@ -16,19 +16,21 @@ internal sealed class ServiceMonitor : IDisposable
     private readonly string _name;
     private readonly ILogger _logger;
     private readonly Meter _meter;
-    private readonly Counter<long> _counter;
+    private readonly Counter<long>? _counter;
     private readonly KeyValuePair<string, object?> _replica;
     private string? _warning;
     private long _warnsUntilMs;
     private volatile string? _outage;
 
-    private ServiceMonitor(IServiceProvider services, string name, string metric)
+    private ServiceMonitor(IServiceProvider services, string name, string? metric)
     {
         _name = name;
         _logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
-        _replica = new("replica.id", $"{services.GetRequiredService<EngineOptions>().Replica}");
+        string id = services.Client() is null ? $"{services.GetRequiredService<EngineOptions>().Replica}" : "none";
+        _replica = new("replica.id", id);
         _meter = new Meter(Engine.MeterName, null, [new("replica", _replica.Value), new("service", name)]);
-        _counter = _meter.CreateCounter<long>(metric, null, "Calls or messages, by their result.");
+        _counter = metric is null ? null
+            : _meter.CreateCounter<long>(metric, null, "Calls or messages, by their result.");
     }
 
     /// <summary>Why the service works without its group, or null.</summary>
@@ -38,8 +40,9 @@ internal sealed class ServiceMonitor : IDisposable
 
     private string? RecentWarning => Ambient.TickCount < Volatile.Read(ref _warnsUntilMs) ? _warning : null;
 
+    /// <param name="metric">Null if the service counts by itself.</param>
     /// <returns>A function that resolves the monitor.</returns>
-    internal static Func<IServiceProvider, ServiceMonitor> Register(IServiceCollection all, string name, string metric)
+    internal static Func<IServiceProvider, ServiceMonitor> Register(IServiceCollection all, string name, string? metric)
     {
         all.AddKeyedSingleton((name, metric), (services, _) => new ServiceMonitor(services, name, metric));
         return services => services.GetRequiredKeyedService<ServiceMonitor>((name, metric));
@@ -49,7 +52,7 @@ internal sealed class ServiceMonitor : IDisposable
 
     internal void Count(string result, int count = 1)
     {
-        if (_counter.Enabled)
+        if (_counter is { Enabled: true })
         {
             _counter.Add(count, _replica, new("name", _name), new("result", result));
         }

@@ -18,6 +18,13 @@ internal sealed class Permit(int status, string? reason = null, long waitMs = 0)
 
     internal int Status => status;
 
+    internal string? Reason => reason;
+
+    internal long WaitMs => waitMs;
+
+    /// <summary>For the counter.</summary>
+    internal string Result => status switch { 200 => "granted", 429 => "rejected", _ => "unavailable" };
+
     /// <summary>Turns a result of <see cref="BucketRule.Take"/> into an answer.</summary>
     internal static Permit Of(long waitMs) => waitMs == 0 ? Granted : new(429, "The rate limit is used up.", waitMs);
 

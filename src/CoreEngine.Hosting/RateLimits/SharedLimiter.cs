@@ -69,6 +69,16 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
         options.TokensPerPeriod,
         (long)Math.Ceiling(options.ReplenishmentPeriod.TotalMilliseconds));
 
+    /// <summary>Checks a request, and returns its bucket.</summary>
+    internal static UInt128 KeyOf(in BucketRule rule, string resource, int permitCount)
+    {
+        ArgumentNullException.ThrowIfNull(resource);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(permitCount, rule.Limit);
+        return resource.Length <= KeyLengthMax ? HashOf(rule.Policy, resource) : throw new ArgumentException(
+            $"The key has {resource.Length} characters, and the limit is {KeyLengthMax}. Use a hash.",
+            nameof(resource));
+    }
+
     /// <summary>Only the permits are the partition's. The totals are those of this instance and policy.</summary>
     public override RateLimiterStatistics GetStatistics(string resource) => new()
     {
@@ -116,14 +126,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
         return BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(bytes));
     }
 
-    private UInt128 KeyOf(string resource, int permitCount)
-    {
-        ArgumentNullException.ThrowIfNull(resource);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(permitCount, _rule.Limit);
-        return resource.Length <= KeyLengthMax ? HashOf(_rule.Policy, resource) : throw new ArgumentException(
-            $"The key has {resource.Length} characters, and the limit is {KeyLengthMax}. Use a hash.",
-            nameof(resource));
-    }
+    private UInt128 KeyOf(string resource, int permitCount) => KeyOf(_rule, resource, permitCount);
 
     private long Peek(UInt128 key, uint permits)
     {
@@ -135,7 +138,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     private Permit Counted(Permit permit)
     {
         _ = Interlocked.Increment(ref permit.IsAcquired ? ref _granted : ref _rejected);
-        _monitor.Count(permit.Status switch { 200 => "granted", 429 => "rejected", _ => "unavailable" });
+        _monitor.Count(permit.Result);
         return permit;
     }
 

@@ -25,6 +25,8 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
 
     public bool HasEnded => group.Stopped.IsCompleted || group.HasLeft;
 
+    public uint? Replica => group.Replica;
+
     internal Group Group => group;
 
     internal int Requests => Peek(static table => table.Requests);
@@ -96,8 +98,16 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
         }
     }
 
-    /// <summary>Says why a call got no answer in time.</summary>
-    internal LockReply TimedOut() => HasEnded ? Failed(default) : new(
+    public async ValueTask<(LockRequest[]? All, LockReply Failure)> ListAsync(CancellationToken cancellationToken)
+    {
+        QueryResult<LockRequest[]> list = HasEnded ? default : await group
+            .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
+            .ConfigureAwait(false);
+        LockReply failure = Failed(list.Point.Refusal);
+        return (list.Value, failure with { Detail = failure.Detail ?? $"Cannot list the locks: {list.Point.Refusal}" });
+    }
+
+    public LockReply TimedOut() => HasEnded ? Failed(default) : new(
         LockStatus.Unavailable,
         Detail: $"Group '{group.Name}' did not answer in time: " + (group.ExplainProgress().Statement is [_, ..] cause
             ? cause

@@ -10,6 +10,18 @@ internal interface ILockTransport
     /// <summary>Whether the table can no longer be reached this way.</summary>
     bool HasEnded => false;
 
+    /// <summary>The holder's replica, or 0 for a client. Null if the holder would not notice a forced release.
+    /// </summary>
+    uint? Replica => null;
+
+    /// <summary>Says why a call got no answer in time.</summary>
+    LockReply TimedOut() => new(LockStatus.Unavailable);
+
+    /// <summary>Makes one attempt to list the holders and waiters.</summary>
+    /// <returns>The list; or null, and Unavailable with the cause if a retry cannot help.</returns>
+    ValueTask<(LockRequest[]? All, LockReply Failure)> ListAsync(CancellationToken cancellationToken) =>
+        throw new NotSupportedException("This transport cannot list locks.");
+
     /// <summary>Whether a request is known to have been released.</summary>
     bool WasReleased(SessionKey session, ulong request) => false;
 

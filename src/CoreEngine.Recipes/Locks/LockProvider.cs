@@ -48,8 +48,8 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         ? ["the lock table is nearly full. Find handles that are not disposed with ListAsync, or use several groups"]
         : [];
 
-    /// <summary>Null only for the command-line tool, which reaches its table over the network.</summary>
-    private GroupLockTransport? Local => _transport as GroupLockTransport;
+    /// <summary>Null for a client and for the command-line tool, which reach the table over the network.</summary>
+    internal GroupLockTransport? Local => _transport as GroupLockTransport;
 
     /// <summary>Returns the lock with a name. This does not contact the group.</summary>
     /// <param name="name">Case-sensitive text of 1 to 256 UTF-8 bytes.</param>
@@ -99,14 +99,11 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         while (true)
         {
             ThrowIfStopped(cancellationToken);
-            QueryResult<LockRequest[]> list = Local!.HasEnded ? default : await Local.Group
-                .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
-                .ConfigureAwait(false);
-            if (!list.Point.Refusal.IsTransient || Local.HasEnded || _options.Clock() >= deadline)
+            (LockRequest[]? all, LockReply failure) =
+                await _transport.ListAsync(cancellationToken).ConfigureAwait(false);
+            if (all is not null || failure.Status == LockStatus.Unavailable || _options.Clock() >= deadline)
             {
-                return list.Value ?? throw new LockRefusedException(new LockReply(
-                    LockStatus.Unavailable,
-                    Detail: Local.Failed(list.Point.Refusal).Detail ?? $"Cannot list the locks: {list.Point.Refusal}"));
+                return all ?? throw new LockRefusedException(failure with { Status = LockStatus.Unavailable });
             }
 
             await Ambient.Delay(LockRetries.Delay, cancellationToken).ConfigureAwait(false);
@@ -195,7 +192,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         catch (OperationCanceledException)
         {
             ThrowIfStopped(cancellationToken);
-            throw new LockRefusedException(Local?.TimedOut() ?? new LockReply(LockStatus.Unavailable));
+            throw new LockRefusedException(_transport.TimedOut());
         }
     }
 
@@ -273,7 +270,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     /// <summary>An attempt whose reply is lost leaves an empty session, which expires.</summary>
     private async Task<LockSession> OpenAsync()
     {
-        SessionKey key = SessionKey.New(Local?.Group.Replica);
+        SessionKey key = SessionKey.New(_transport.Replica);
         var open = new LockCommand(LockOperation.Open, key, (ulong)_options.LeaseDuration.TotalMilliseconds);
         (LockReply reply, TimeSpan sentAt) =
             await _transport.DecideAsync(open, _options.Clock, _disposed.Token).ConfigureAwait(true);

@@ -5,9 +5,14 @@ namespace CoreEngine.Recipes.Locks;
 /// <summary>A holder of a lock or semaphore, or a waiter for it.</summary>
 public sealed class LockRequest
 {
-    internal LockRequest(RequestRecord record) => (Name, FencingToken, LeaseDuration, Session, Id) = (
-        record.Semaphore.Name, record.Token, TimeSpan.FromMilliseconds(record.Session.LeaseMs), record.Session.Key,
-        record.Id);
+    internal LockRequest(RequestRecord record)
+        : this(record.Semaphore.Name, record.Token, record.Session.LeaseMs, record.Session.Key, record.Id)
+    {
+    }
+
+    internal LockRequest(string name, long token, long leaseMs, SessionKey session, ulong id) =>
+        (Name, FencingToken, LeaseDuration, Session, Id) =
+        (name, token, TimeSpan.FromMilliseconds(leaseMs), session, id);
 
     /// <summary>The name of the lock or semaphore.</summary>
     public string Name { get; }
@@ -18,7 +23,8 @@ public sealed class LockRequest
     /// <summary>The holder's fencing token, or 0 for a waiter.</summary>
     public long FencingToken { get; }
 
-    /// <summary>The replica of its provider. It is 0 if that runs version 0.2.0, or the ID is above 65,535.</summary>
+    /// <summary>The replica of its provider. It is 0 for a client, for version 0.2.0, and if the ID is above 65,535.
+    /// </summary>
     public uint Replica => Session.Replica ?? 0;
 
     /// <summary>The lease of its provider.</summary>

@@ -3,6 +3,7 @@ using System.Buffers;
 using System.ComponentModel;
 using System.Text;
 using System.Text.Json;
+using System.Threading.Tasks;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
 using CoreEngine.Typed.Json;
@@ -11,7 +12,7 @@ namespace CoreEngine.Generated;
 
 /// <summary>A command or query of a replicated class, as in <c>Theatre.Methods.Hold</c>. Use it to read a change feed,
 /// to verify a proof, or to send a call elsewhere. It needs no instance of the class, and is thread-safe.</summary>
-public sealed class ReplicatedMethod<TArguments, TResult> : ICommand
+public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMethod
     where TArguments : struct
 {
     [ThreadStatic]
@@ -35,6 +36,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand
         (Name, IsQuery, _run, _utf8Name) = (name, isQuery, run, Encoding.UTF8.GetBytes(name));
         (_calls, _results) = (new(name, (ObjectCodec<TArguments>)arguments), (Codec<TResult>)result);
         (Arguments, _replies) = (new CodecFormat<TArguments>(_calls, JsonUse.Command), new(_results, JsonUse.Reply));
+        BareArguments = new((Codec<TArguments>)arguments, JsonUse.Command);
     }
 
     /// <summary>The stored name, which <see cref="StoredAsAttribute"/> keeps through a rename.</summary>
@@ -50,6 +52,11 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand
     public ISerializer<TResult> Result => _replies;
 
     byte[] ICase.Utf8Name => _utf8Name;
+
+    byte[] INamedMethod.Shape => BareArguments.Shape;
+
+    /// <summary>The arguments without the method's name.</summary>
+    internal CodecFormat<TArguments> BareArguments { get; }
 
     /// <summary>Reads a command from a change feed, if it is a call of this method.</summary>
     /// <exception cref="JsonException">This release cannot read the call whole.</exception>
@@ -70,6 +77,16 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand
     Invocation ICommand.Read(ref Utf8JsonReader reader) => Bind(_calls.ReadArguments(ref reader));
 
     Shape ICommand.Describe(ShapeTable shapes) => _calls.Describe(shapes);
+
+    ValueTask<CommandResult<byte[]>> INamedMethod.ProposeAsync(
+        Group group, ReadOnlySpan<byte> arguments, IdempotencyKey key) =>
+        ReplicatedModel.Of(group)!.ProposeAsync(group, Bind(BareArguments.Deserialize(arguments)), key);
+
+    Func<IStateMachine, byte[]> INamedMethod.BindQuery(ReadOnlySpan<byte> arguments)
+    {
+        TArguments values = BareArguments.Deserialize(arguments);
+        return machine => BytesOf(_run(machine, values, default));
+    }
 
     /// <returns>Valid until this thread binds or reads the next call of this method.</returns>
     internal Invocation Bind(TArguments arguments)

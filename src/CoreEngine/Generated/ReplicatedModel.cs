@@ -19,6 +19,9 @@ namespace CoreEngine.Generated;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class ReplicatedModel
 {
+    private static readonly FunctionFormat<byte[]> Verbatim =
+        new(static (bytes, writer) => writer.Write(bytes), static bytes => bytes.ToArray());
+
     private readonly List<ICommand> _commands = [];
     private Lazy<IStateJson>? _state;
     private Target? _target;
@@ -41,6 +44,9 @@ public sealed partial class ReplicatedModel
 
     internal List<Alarm> Alarms { get; } = [];
 
+    /// <summary>The commands and queries by their stored names. Only the group itself proposes an alarm.</summary>
+    internal Dictionary<string, INamedMethod> Callable { get; } = [];
+
     internal AppliedSignal Applied { get; } = new();
 
     /// <summary>Joins the model to its state machine.</summary>
@@ -55,15 +61,22 @@ public sealed partial class ReplicatedModel
     public void AddState<TMachine>(TMachine machine, ISerializer<TMachine> fields)
         where TMachine : class => _state = new(() => new FieldState<TMachine>(machine, (ObjectCodec<TMachine>)fields));
 
-    /// <summary>Declares a command.</summary>
-    public void AddCommand<TArguments, TResult>(ReplicatedMethod<TArguments, TResult> method)
-        where TArguments : struct => _commands.Add(method);
+    /// <summary>Declares a command or a query.</summary>
+    public void AddMethod<TArguments, TResult>(ReplicatedMethod<TArguments, TResult> method)
+        where TArguments : struct
+    {
+        Callable.Add(method.Name, method);
+        if (!method.IsQuery)
+        {
+            _commands.Add(method);
+        }
+    }
 
     /// <summary>Declares a command that is proposed when a time has passed.</summary>
     public void AddAlarm<TArguments>(ReplicatedMethod<TArguments, ValueTuple> method, Func<DateTimeOffset?> due)
         where TArguments : struct
     {
-        AddCommand(method);
+        _commands.Add(method);
         Alarms.Add(new(method.Name, due, (group, token) => ProposeAsync(group, method, default, default, token)));
     }
 
@@ -89,6 +102,10 @@ public sealed partial class ReplicatedModel
         where TArguments : struct => _commands.Contains(method)
         ? _target!.ProposeAsync(group, method.Bind(arguments), method.Result, by, token)
         : throw new ArgumentException($"'{method.Name}' is not a command of group '{group.Name}'.", nameof(method));
+
+    /// <summary>Leaves the reply as JSON.</summary>
+    internal ValueTask<CommandResult<byte[]>> ProposeAsync(Group group, Invocation command, IdempotencyKey key) =>
+        _target!.ProposeAsync(group, command, Verbatim, new(key, null), CancellationToken.None);
 
     private abstract class Target(object machine)
     {

@@ -25,16 +25,18 @@ internal static class ReplyCodec
         return buffer.WrittenSpan;
     }
 
-    internal static CommandResult<T> Read<T>(in Receipt receipt, ReadOnlySpan<byte> bytes, ISerializer<T> serializer)
-    {
-        if (receipt.Outcome != Outcome.Committed || bytes is not [(byte)CommandStatus.Applied, ..])
-        {
-            return ReadFailure<T>(receipt, bytes);
-        }
+    internal static CommandResult<T> Read<T>(in Receipt receipt, ReadOnlySpan<byte> bytes, ISerializer<T> serializer) =>
+        receipt.Outcome == Outcome.Committed && bytes is [(byte)CommandStatus.Applied, ..]
+            ? ReadApplied(receipt, bytes[1..], serializer)
+            : ReadFailure<T>(receipt, bytes);
 
+    /// <param name="value">The reply without its status.</param>
+    internal static CommandResult<T> ReadApplied<T>(
+        in Receipt receipt, ReadOnlySpan<byte> value, ISerializer<T> serializer)
+    {
         try
         {
-            return new(receipt, CommandStatus.Applied, serializer.Deserialize(bytes[1..]));
+            return new(receipt, CommandStatus.Applied, serializer.Deserialize(value));
         }
         catch (Exception error)
         {

@@ -54,7 +54,9 @@ internal static class CredentialReader
                 $"{PeerName.Of(cluster, replica)}, serial {leaf.SerialNumber}, issued by {leaf.Issuer}, valid until "
                 + $"{end:yyyy-MM-dd HH:mm:ss} UTC"),
         };
-        return TlsSelfTest.FindProblem(credentials, cluster, replica) is { } problem
+
+        // The test plays both sides, and a client's certificate need not be fit for a server.
+        return replica != PeerName.Client && TlsSelfTest.FindProblem(credentials, cluster, replica) is { } problem
             ? throw new CredentialException(
                 $"a test handshake with {files.Certificate} failed, so other replicas would reject it: {problem}")
             : credentials;
@@ -145,6 +147,14 @@ internal static class CredentialReader
     private static void VerifyName(
         CredentialFiles files, X509Certificate2 leaf, ClusterId cluster, uint replica)
     {
+        if (replica == PeerName.Client)
+        {
+            _ = PeerName.WhyNotClient(leaf, cluster) is not { } cause ? 0 : throw new CredentialException(
+                $"the certificate in {files.Certificate} {cause}; a client's must have the DNS name "
+                + $"{PeerName.Of(cluster, replica)}, and 'coreengine certificates --client' issues one");
+            return;
+        }
+
         bool isRead = PeerName.TryRead(leaf, out ClusterId itsCluster, out uint itsReplica, out string? error);
         if (!isRead || itsCluster != cluster || itsReplica != replica)
         {

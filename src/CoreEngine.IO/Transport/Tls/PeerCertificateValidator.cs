@@ -10,7 +10,8 @@ namespace CoreEngine.IO.Transport.Tls;
 
 /// <summary>Validates one peer's certificate and keeps the reason for a refusal.</summary>
 /// <param name="cluster">The cluster that the certificate must name.</param>
-/// <param name="replica">The replica that it must name; null accepts any, which the hello must then match.</param>
+/// <param name="replica">The replica that it must name; null accepts any, which the hello must then match.
+/// <see cref="PeerName.Client"/> accepts only a client.</param>
 internal sealed class PeerCertificateValidator(ClusterId cluster, uint? replica)
 {
     internal HelloRefusal Refusal { get; private set; }
@@ -76,8 +77,14 @@ internal sealed class PeerCertificateValidator(ClusterId cluster, uint? replica)
             return (HelloRefusal.CertificateUntrusted, $"{About(certificate)} was refused: {errors}");
         }
 
-        return ValidateName(certificate);
+        return replica == PeerName.Client ? ValidateClient(certificate) : ValidateName(certificate);
     }
+
+    private (HelloRefusal Refusal, string Text) ValidateClient(X509Certificate2 certificate) =>
+        PeerName.WhyNotClient(certificate, cluster) is { } error
+            ? (HelloRefusal.CertificateName,
+                $"{About(certificate)} {error}; it must have the DNS name {PeerName.Of(cluster, PeerName.Client)}")
+            : (HelloRefusal.None, string.Empty);
 
     private static (HelloRefusal Refusal, string Text) ExplainValidity(X509Certificate2 certificate)
     {

@@ -1,6 +1,8 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.Linq;
 using System.Security.Cryptography.X509Certificates;
 using CoreEngine.Model;
 
@@ -13,13 +15,26 @@ namespace CoreEngine.IO.Transport.Tls;
 /// <remarks>The name is never resolved, and the certificate's other names are ignored.</remarks>
 internal static class PeerName
 {
+    /// <summary>Stands for a client in place of a replica ID. All clients share one name.</summary>
+    internal const uint Client = 0;
+
     private const string Prefix = "replica-";
     private const string Suffix = ".coreengine";
 
-    internal static string Of(ClusterId cluster, uint replica) =>
-        string.Create(CultureInfo.InvariantCulture, $"{Prefix}{replica}.{cluster}{Suffix}");
+    internal static string Of(ClusterId cluster, uint replica) => replica == Client
+        ? $"client.{cluster}{Suffix}"
+        : string.Create(CultureInfo.InvariantCulture, $"{Prefix}{replica}.{cluster}{Suffix}");
 
-    /// <summary>Parses exactly the form that <see cref="Of"/> writes, ignoring case.</summary>
+    /// <summary>Says why a certificate is not a client's of this cluster, or returns null.</summary>
+    internal static string? WhyNotClient(X509Certificate2 certificate, ClusterId cluster)
+    {
+        string[] names = [.. NamesOf(certificate)];
+        return names.Any(static name => TryParse(name, out _, out _)) ? "is a replica's, which no client may have"
+            : names.Contains(Of(cluster, Client), StringComparer.OrdinalIgnoreCase) ? null
+            : "is not for a client of this cluster";
+    }
+
+    /// <summary>Parses exactly the form that <see cref="Of"/> writes for a replica, ignoring case.</summary>
     internal static bool TryParse(string name, out ClusterId cluster, out uint replica)
     {
         cluster = default;
@@ -52,21 +67,13 @@ internal static class PeerName
         cluster = default;
         replica = 0;
         int found = 0;
-        foreach (X509Extension extension in certificate.Extensions)
+        foreach (string name in NamesOf(certificate))
         {
-            if (extension is not X509SubjectAlternativeNameExtension names)
+            if (TryParse(name, out ClusterId itsCluster, out uint itsReplica))
             {
-                continue;
-            }
-
-            foreach (string name in names.EnumerateDnsNames())
-            {
-                if (TryParse(name, out ClusterId itsCluster, out uint itsReplica))
-                {
-                    cluster = itsCluster;
-                    replica = itsReplica;
-                    found++;
-                }
+                cluster = itsCluster;
+                replica = itsReplica;
+                found++;
             }
         }
 
@@ -78,4 +85,7 @@ internal static class PeerName
         };
         return error is null;
     }
+
+    private static IEnumerable<string> NamesOf(X509Certificate2 certificate) => certificate.Extensions
+        .OfType<X509SubjectAlternativeNameExtension>().SelectMany(static names => names.EnumerateDnsNames());
 }

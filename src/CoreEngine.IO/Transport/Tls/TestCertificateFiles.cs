@@ -23,10 +23,12 @@ internal sealed class TestCertificateFiles(string directory)
 
     internal string AuthorityKey => Path.Combine(directory, "authority.key");
 
-    /// <summary>A replica's three files.</summary>
+    /// <summary>The three files of a replica, or of <see cref="PeerName.Client"/>.</summary>
     internal CredentialFiles Of(uint replica)
     {
-        string name = string.Create(CultureInfo.InvariantCulture, $"replica-{replica}");
+        string name = replica == PeerName.Client
+            ? "client"
+            : string.Create(CultureInfo.InvariantCulture, $"replica-{replica}");
         return new CredentialFiles(
             Path.Combine(directory, name + ".pem"), Path.Combine(directory, name + ".key"), Trust);
     }

@@ -18,7 +18,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
 
     public JsonTypeInfo? Type => null;
 
-    private Shape Structure => field ??= codec.Describe(new(use));
+    internal Shape Structure => field ??= codec.Describe(new(use));
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {

@@ -163,6 +163,7 @@ api_docs() {
     local version=2.81.0 work=$root/out/api-docs-work library
     local docfx=$root/out/tools/docfx-$version/docfx
     build_project src/CoreEngine.Yjs
+    build_project src/CoreEngine.Clients
     # Building the tool also builds the simulator, and collects the third-party libraries.
     build_project src/CoreEngine.Cli
     [ -x "$docfx" ] || dotnet tool install docfx --version "$version" --tool-path "$(dirname "$docfx")" >&2 \
@@ -170,10 +171,11 @@ api_docs() {
     rm -rf "$work" "$root/out/api-docs"
     mkdir -p "$work/assemblies" "$work/references"
     cp "$root"/tools/api-docs/* "$work"
-    for library in CoreEngine{,.Model,.Protocol,.IO,.Crypto,.Recipes,.Hosting,.Yjs,.Simulation}; do
+    for library in CoreEngine{,.Model,.Protocol,.IO,.Crypto,.Recipes,.Hosting,.Yjs,.Clients,.Simulation}; do
         cp "$root/src/$library/bin/$configuration/$framework/$library".{dll,xml} "$work/assemblies"
     done
     cp "$root/src/CoreEngine.Cli/bin/$configuration/$framework"/{DistributedLock,K4os,NSec}.*.dll "$work/references"
+    cp "$root/src/CoreEngine.Clients/bin/$configuration/$framework"/{Google,Grpc}.*.dll "$work/references"
     "$docfx" "$work/docfx.json" --logLevel warning || stop "docfx failed"
     say "to browse the reference, run: $docfx serve $root/out/api-docs"
 }
@@ -194,7 +196,7 @@ lint() {
     install_npm tools/eslint || stop "npm could not install ESLint"
     out/eslint/node_modules/.bin/eslint -c out/eslint/eslint.config.mjs tests/redis-clients tools/eslint \
         bench/CoreEngine.CrdtBench/npm src/CoreEngine.Hosting/Dashboard src/samples/Editor/client \
-        tests/CoreEngine.Yjs.Tests src/samples/WebFarm/chat.js || stop "ESLint failed"
+        tests/CoreEngine.Yjs.Tests tests/grpc-client src/samples/WebFarm/chat.js || stop "ESLint failed"
 }
 
 # Lint mostly uses one core, and so do the installation of tools and the start of the build.

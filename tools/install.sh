@@ -80,7 +80,8 @@ want_test_tools() {
         "/usr/lib/$(uname -m)-linux-gnu/libfabric.so.1:libfabric1"
     want "tests that need them are skipped" strace:strace spin:spin redis-cli:redis-tools redis-benchmark:redis-tools
     want "the key interoperability tests are skipped" openssl:openssl
-    want "the tests against Yjs are skipped" node:nodejs npm:npm
+    want "the tests with Yjs and with a gRPC client are skipped" node:nodejs npm:npm
+    ! has npm || install_npm tests/grpc-client || stop "npm could not install the gRPC client"
     want_nemesis_tools
     want_fuzzer
 }

@@ -102,6 +102,7 @@ pack() {
     local version
     build_cross_libraries
     build_project src/CoreEngine.Yjs
+    build_project src/CoreEngine.Clients
     build_project src/CoreEngine.Cli
     lay_out
     version=$(package_version) || stop "the sources could not be read"

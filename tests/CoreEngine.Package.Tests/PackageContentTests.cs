@@ -24,6 +24,7 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine.Simulation")]
     [InlineData("CoreEngine.Hosting")]
     [InlineData("CoreEngine.Yjs")]
+    [InlineData("CoreEngine.Clients")]
     [InlineData("CoreEngine.Recipes", "CoreEngine DistributedLock.Core")]
     [InlineData("CoreEngine.Crypto", "NSec.Cryptography")]
     public async Task A_package_holds_assembly_documentation_and_readme(string project, string extra = "CoreEngine")
@@ -65,6 +66,7 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine")]
     [InlineData("CoreEngine.Hosting")]
     [InlineData("CoreEngine.Yjs")]
+    [InlineData("CoreEngine.Clients")]
     [InlineData("CoreEngine.Recipes")]
     [InlineData("CoreEngine.Crypto")]
     public async Task A_package_holds_an_image_of_its_assembly(string project)

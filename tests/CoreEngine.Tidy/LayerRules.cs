@@ -25,6 +25,7 @@ internal static class LayerRules
         ["CoreEngine.Simulation.Tools"] = ["CoreEngine.Simulation"],
         ["CoreEngine.Recipes"] = ["CoreEngine"],
         ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
+        ["CoreEngine.Clients"] = ["CoreEngine.Hosting"],
         ["CoreEngine.Yjs"] = ["CoreEngine.Hosting"],
         ["CoreEngine.Cli"] = ["CoreEngine.Simulation.Tools", "CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
     };

@@ -32,6 +32,7 @@ internal static class AllTargets
         ContextTarget.Target,
         OutboxFeedTarget.Target,
         CacheTarget.Target,
+        ClientCallsTarget.Target,
         .. WebFarmTargets.All,
         ServerTarget.Create(),
         ApiTarget.Target,

@@ -1,0 +1,306 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Net;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
+using CoreEngine.Clients.Wire;
+using CoreEngine.IO;
+
+namespace CoreEngine.Clients.Calling;
+
+/// <summary>A client's stream to one replica. It keeps the replica's limits, and notices its silence. Thread-safe.
+/// </summary>
+/// <remarks>Once it is retired it takes no calls, and closes when those in flight have ended.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "Close disposes the timer")]
+internal sealed class Connection
+{
+    /// <summary>Silence is counted in ticks, so a pause of this process is not taken for one of the replica.</summary>
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(500);
+
+    private const int UnansweredTicksMax = 3;
+    private const int IdleTicksMax = 4;
+    private const int OpeningTicksMax = 10;
+    private const int RetiredTicksMax = 24;
+
+    private readonly IClientStream _stream;
+    private readonly string _cluster;
+    private readonly BatchSender<Call> _sender;
+    private readonly ITimer _timer;
+    private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _retired = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Guards the fields after it.</summary>
+    private readonly Lock _gate = new();
+    private readonly Dictionary<ulong, Attempt> _sent = [];
+    private readonly Queue<Attempt> _waiting = new();
+    private ulong _lastId;
+    private int _watches;
+    private long _bytes;
+    private long _progress;
+    private int _idleTicks;
+
+    /// <summary>Since a sign of life was asked for; -1 if none is awaited.</summary>
+    private int _unansweredTicks;
+    private int _retiredTicks;
+    private bool _isClosed;
+
+    /// <summary>The replica's clock minus this one's. The delay of a message makes it too low, never too high.
+    /// </summary>
+    private long _clockOffsetMs;
+    private volatile ReplicaState? _state;
+
+    internal Connection(EndPoint address, IClientStream stream, string cluster)
+    {
+        Address = address is DnsEndPoint name ? $"{name.Host}:{name.Port}" : $"{address}";
+        (_stream, _cluster, _sender) = (stream, cluster, new(SendAsync));
+        _timer = Ambient.Time.CreateTimer(_ => Check(), null, Tick, Tick);
+        _ = ReceiveAsync();
+    }
+
+    internal string Address { get; }
+
+    /// <summary>Null until the replica has answered.</summary>
+    internal ReplicaState? State => _state;
+
+    /// <summary>Completes when there is a state, or the connection is retired.</summary>
+    internal Task Opened => _opened.Task;
+
+    internal Task Retired => _retired.Task;
+
+    internal bool IsUsable => _state is not null && !Retired.IsCompleted;
+
+    /// <summary>Why it was retired, or null.</summary>
+    internal string? Cause { get; private set; }
+
+    internal ServiceState? Find(string service)
+    {
+        foreach (ServiceState state in _state?.Services ?? [])
+        {
+            if (state.Name == service)
+            {
+                return state;
+            }
+        }
+
+        return null;
+    }
+
+    internal void Start(Attempt attempt)
+    {
+        lock (_gate)
+        {
+            if (Retired.IsCompleted || (attempt.IsWatch && _watches >= ClientLimits.WatchesMax))
+            {
+                attempt.Decline(Cause ?? Attempt.TooManyWatches);
+            }
+            else if (attempt.IsWatch)
+            {
+                Send(attempt);
+            }
+            else
+            {
+                _waiting.Enqueue(attempt);
+                SendWaiting();
+            }
+        }
+    }
+
+    /// <summary>The caller no longer waits. A call that is in flight keeps its slot until the replica replies.
+    /// </summary>
+    internal void Cancel(Attempt attempt)
+    {
+        lock (_gate)
+        {
+            if (attempt.Id == 0)
+            {
+                attempt.Decline("the call was cancelled");
+            }
+            else if (attempt.IsWatch && _sent.ContainsKey(attempt.Id))
+            {
+                _sender.Add(new() { Id = attempt.Id, Cancel = true }, 0);
+            }
+        }
+    }
+
+    /// <param name="isSilent">Calls that may be repeated do not wait for this replica any longer.</param>
+    internal void Retire(string cause, bool isSilent = false)
+    {
+        lock (_gate)
+        {
+            Cause ??= cause;
+            _ = _retired.TrySetResult();
+            _ = _opened.TrySetResult();
+            while (_waiting.TryDequeue(out Attempt? attempt))
+            {
+                attempt.Decline(Cause);
+            }
+
+            foreach (Attempt attempt in _sent.Values.Where(it => _isClosed || it.IsWatch || (isSilent && it.MayRepeat)))
+            {
+                _ = _sent.Remove(attempt.Id);
+                _ = attempt.TrySetResult(null);
+            }
+        }
+
+        CloseIfDone();
+    }
+
+    /// <summary>The calls in flight end without a reply.</summary>
+    internal void Close(string cause)
+    {
+        lock (_gate)
+        {
+            if (_isClosed)
+            {
+                return;
+            }
+
+            _isClosed = true;
+        }
+
+        Retire(cause);
+        _timer.Dispose();
+        _stream.Abort();
+    }
+
+    private void CloseIfDone()
+    {
+        bool isDone;
+        lock (_gate)
+        {
+            isDone = Retired.IsCompleted && (_sent.Count == 0 || _retiredTicks > RetiredTicksMax);
+        }
+
+        if (isDone)
+        {
+            Close(Cause!);
+        }
+    }
+
+    private void SendWaiting()
+    {
+        while (_sent.Count - _watches < ClientLimits.CallsMax && _bytes < ClientLimits.CallBytesMax
+            && _waiting.TryDequeue(out Attempt? attempt))
+        {
+            if (!attempt.Task.IsCompleted)
+            {
+                Send(attempt);
+            }
+        }
+    }
+
+    private void Send(Attempt attempt)
+    {
+        attempt.Id = ++_lastId;
+        _sent.Add(attempt.Id, attempt);
+        _watches += attempt.IsWatch ? 1 : 0;
+        _bytes += attempt.IsWatch ? 0 : attempt.Bytes;
+        _sender.Add(attempt.TakeCall(), attempt.Bytes);
+    }
+
+    private async Task SendAsync(List<Call> calls, long bytes)
+    {
+        Volatile.Write(ref _idleTicks, 0);
+        try
+        {
+            var batch =
+                new Calls { Calls_ = { calls }, ClockMs = Ambient.TickCount + Volatile.Read(ref _clockOffsetMs) };
+            await _stream.SendAsync(batch).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            // However the stream has broken, replies may still be on their way, and the receiving loop closes it.
+            Retire($"the connection broke: {error.Message}");
+        }
+    }
+
+    private async Task ReceiveAsync()
+    {
+        try
+        {
+            while (await _stream.ReceiveAsync().ConfigureAwait(false) is { } batch)
+            {
+                Receive(batch);
+            }
+
+            Close("it has closed the connection");
+        }
+        catch (Exception error)
+        {
+            // However the stream has broken, the link connects again.
+            Close(error.Message);
+        }
+    }
+
+    private void Receive(Replies batch)
+    {
+        Volatile.Write(ref _clockOffsetMs, batch.ClockMs - Ambient.TickCount);
+        lock (_gate)
+        {
+            foreach (Reply reply in batch.Replies_)
+            {
+                if (_sent.Remove(reply.Id, out Attempt? attempt))
+                {
+                    _watches -= attempt.IsWatch ? 1 : 0;
+                    _bytes -= attempt.IsWatch ? 0 : attempt.Bytes;
+                    _ = attempt.TrySetResult(reply);
+                }
+            }
+
+            SendWaiting();
+        }
+
+        if (batch.State is { } state)
+        {
+            Adopt(state);
+        }
+
+        CloseIfDone();
+    }
+
+    private void Adopt(ReplicaState state)
+    {
+        if (state.Cluster != _cluster)
+        {
+            Close($"it belongs to cluster {state.Cluster}, and this client to {_cluster}");
+        }
+        else if (state.Declines is not "")
+        {
+            Retire(state.Declines);
+        }
+        else
+        {
+            _state = state;
+            _ = _opened.TrySetResult();
+        }
+    }
+
+    private void Check()
+    {
+        bool isSilent;
+        lock (_gate)
+        {
+            bool hasProgress = _state is not null && _progress != _stream.Progress;
+            _progress = _stream.Progress;
+            _unansweredTicks = hasProgress ? -1 : _unansweredTicks + (_unansweredTicks < 0 ? 0 : 1);
+            _retiredTicks += Retired.IsCompleted ? 1 : 0;
+            isSilent = _unansweredTicks >= (_state is null ? OpeningTicksMax : UnansweredTicksMax);
+            bool isWaiting = !hasProgress && _sent.Count > _watches;
+            if (_state is not null && (isWaiting || Interlocked.Increment(ref _idleTicks) >= IdleTicksMax))
+            {
+                _unansweredTicks = int.Max(_unansweredTicks, 0);
+                _sender.Flush();
+            }
+        }
+
+        if (isSilent)
+        {
+            Retire("it does not answer", isSilent: true);
+        }
+
+        CloseIfDone();
+    }
+}

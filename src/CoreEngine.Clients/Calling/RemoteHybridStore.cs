@@ -1,0 +1,74 @@
+using System;
+using System.Buffers;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Clients.Wire;
+using CoreEngine.Hosting;
+using CoreEngine.Hosting.Caching;
+using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
+using Microsoft.AspNetCore.OutputCaching;
+using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
+using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
+
+namespace CoreEngine.Clients.Calling;
+
+/// <summary>A hybrid cache on a client. It keeps no entries, because nothing would tell it of their changes.</summary>
+internal sealed class RemoteHybridStore(CacheCaller cache, ServiceMonitor monitor) : IHybridStore
+{
+    private long _tickets;
+
+    public bool ReadsLocally => false;
+
+    public long NextTicket() => Interlocked.Increment(ref _tickets);
+
+    public HybridItem? Find(string key, Flags flags) => null;
+
+    public async ValueTask<HybridLookup> LookUpAsync(string key, Flags flags, CancellationToken token)
+    {
+        CacheReply? reply =
+            await cache.TryCallAsync(CacheCaller.RequestOf(Operation.Get, key), monitor, token).ConfigureAwait(false);
+        bool isHit = reply is { IsFound: true } && HybridStore.MayReadShared(flags);
+        HybridItem? item = isHit ? new(reply!.Value.Memory, reply.IsNull) : null;
+        return reply?.Miss is { } miss ? new(true, item, new(miss.History, miss.Position, miss.ChangedAt)) : default;
+    }
+
+    public ValueOrigin OriginOf(string key, string[] tags, in HybridLookup lookup) =>
+        new(Watch: null, tags, NextTicket(), lookup.Miss);
+
+    public bool IsCurrent(in ValueOrigin origin, in HybridLookup lookup) =>
+        origin.Miss is { } then && then.History == lookup.Miss!.History && lookup.Miss.ChangedAt <= then.Position;
+
+    public Task SetAsync(HybridWrite write, CancellationToken token) =>
+        write.Flags.HasFlag(Flags.DisableDistributedCacheWrite) ? Task.CompletedTask
+        : cache.CallAsync(RequestOf(write), token);
+
+    public Task FillAsync(HybridWrite write)
+    {
+        if (write.Flags.HasFlag(Flags.DisableDistributedCacheWrite)
+            || !CacheCaller.Fits(write.Bytes.Length, cache.Options, monitor))
+        {
+            return Task.CompletedTask;
+        }
+
+        CacheRequest request = RequestOf(write);
+        request.Since = new() { History = write.Origin.Miss!.History, Position = write.Origin.Miss.Position };
+        return cache.FillAsync(request, monitor);
+    }
+
+    public Task ChangeAsync(CacheCommand command, ReadOnlyMemory<byte> value, CancellationToken token)
+    {
+        Operation removal = command.Operation == CacheOperation.Remove ? Operation.Remove : Operation.RemoveTag;
+        return cache.CallAsync(CacheCaller.RequestOf(removal, command.Key), token);
+    }
+
+    private CacheRequest RequestOf(HybridWrite write)
+    {
+        CacheRequest request = CacheCaller.RequestOf(Operation.Set, write.Key);
+        request.RelativeMs = HybridStore.CommandOf(write.Key, write.Bytes.Length, write.Expiration, cache.Options)
+            .Relative;
+        request.Value = Bytes.Share(write.Bytes);
+        return request;
+    }
+}

@@ -1,0 +1,142 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Net;
+using System.Net.Sockets;
+using CoreEngine.Hosting;
+using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
+using CoreEngine.IO.Transport.Tls;
+using CoreEngine.Model;
+using CoreEngine.Shards;
+using Microsoft.Extensions.Configuration;
+
+namespace CoreEngine.Clients;
+
+/// <summary>What a client takes from the section that it shares with the replicas.</summary>
+/// <param name="Timeout">How long a call waits for a replica, and is repeated.</param>
+internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, TransportSecurity? Tls, TimeSpan Timeout)
+{
+    private const string Key = HostRole.ClientAddress;
+    private const string Expected = "a host and port, such as node{id}:7102 or shop-{n}.shop-peers:7102";
+    private const string NeedsTls = "is required because ClientAddress is not a loopback address, even with "
+        + "TrustedNetwork; set CertificateFile, KeyFile and TrustFile";
+
+    /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">Lists the mistakes.</exception>
+    internal static ClientSettings Read(SettingsBinder binder, CoreEngineBuilder builder, string hostName)
+    {
+        IConfigurationSection section = builder.Section;
+        var reader = new EngineSettings(binder, section);
+        EngineOptions options = reader.ReadTuning(builder.Configure, HostSettings.OwnKeys);
+        int count = binder.Get<int>(section.GetSection("Replicas"));
+        uint[] ids = count is > 0 and <= Limits.ReplicasMax
+            ? [.. Enumerable.Range(1, count).Select(static id => (uint)id)]
+            : [.. reader.ReadPeers().Concat(options.Peers).Select(static peer => peer.Replica)];
+        EndPoint[] replicas = ReadAddresses(binder, section, ids);
+        binder.Require(options.Cluster is not null, section, "Cluster", "is required: the replicas' name or ID");
+        binder.Require(
+            options.TransportSecurity is not null || replicas.All(IsLoopback), section, "TransportSecurity", NeedsTls);
+        binder.Require(options.ProposalTimeout > TimeSpan.Zero, section, "ProposalTimeout", "must be positive");
+        string[] conflicts = [.. FindReplica(binder, section, options, hostName), .. FindReplicaOnly(builder)];
+        binder.Require(conflicts is [], section, "Replica", $"is 'none', but {string.Join("; and ", conflicts)}");
+        TransportSecurity? tls = reader.FindFiles(options.TransportSecurity);
+        binder.Require(
+            tls is null or { ReloadEvery.TotalSeconds: >= 0.1 and <= 86_400 },
+            section,
+            "TransportSecurity:ReloadEvery",
+            "must be from 100ms to 1d");
+        binder.ThrowIfFailed(section);
+        return new(options.Cluster!.Value, replicas, tls, DurationLimits.Apply(options).ProposalTimeout);
+    }
+
+    /// <returns>Where a replica listens for clients, or null if it does not.</returns>
+    internal static IPEndPoint? ReadListen(IConfigurationSection section, HostSettings settings)
+    {
+        var binder = new SettingsBinder(null);
+        if (binder.Get<string>(section.GetSection(Key)) is not { } pattern || settings.Test is not null)
+        {
+            return null;
+        }
+
+        _ = Peer.TryParseEndPoint(ClusterLayout.Expand(pattern, settings.Engine.Replica), out EndPoint? address);
+        binder.Require(address is not null, section, Key, $"is '{pattern}'; expected {Expected}");
+        binder.Require(
+            address is null || IsLoopback(address) || settings.Engine.TransportSecurity is not null,
+            section,
+            "TransportSecurity",
+            NeedsTls);
+        binder.Require(
+            settings.Groups.Values.All(static group => group.Byzantine is null),
+            section,
+            Key,
+            "cannot be used with HotStuff, because a client would have to trust one replica; remove it");
+        binder.ThrowIfFailed(section);
+        IPAddress any = Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+        return address as IPEndPoint
+            ?? new(IsLoopback(address!) ? IPAddress.Loopback : any, ((DnsEndPoint)address!).Port);
+    }
+
+    /// <param name="replica">The ID that the certificate must name, or <see cref="PeerName.Client"/>.</param>
+    /// <exception cref="CredentialException">The files are unusable.</exception>
+    internal static CredentialStore? OpenCredentials(
+        TransportSecurity? tls, ClusterId cluster, uint replica, Action<LogEvent, string> log) => tls is null
+        ? null
+        : new(new(tls.CertificateFile, tls.KeyFile, tls.TrustFile), cluster, replica, tls.ReloadEvery, log);
+
+    private static bool IsLoopback(EndPoint address) => address is IPEndPoint numeric
+        ? MemberAddress.IsLoopback(numeric)
+        : "localhost".Equals(((DnsEndPoint)address).Host, StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>An address without a placeholder stands for all replicas, so it may be tried once for each.</summary>
+    private static EndPoint[] ReadAddresses(SettingsBinder binder, IConfigurationSection section, uint[] ids)
+    {
+        string pattern = binder.Get<string>(section.GetSection(Key)) ?? "";
+        bool isShared = ClusterLayout.Expand(pattern, 1) == pattern;
+        List<EndPoint> addresses = [];
+        foreach (uint id in isShared && ids is [] ? [1, 2, 3] : ids.Distinct())
+        {
+            if (!Peer.TryParseEndPoint(ClusterLayout.Expand(pattern, id), out EndPoint? address)
+                || MemberAddress.IsWildcard(address))
+            {
+                string state = pattern is "" ? "is required on a client" : $"is '{pattern}'";
+                binder.Fail(section.GetSection(Key), $"{state}; expected where to reach the replicas: {Expected}");
+                return [];
+            }
+
+            addresses.Add(address);
+        }
+
+        binder.Require(addresses is not [], section, "Replicas", $"is required, because {Key} has a placeholder");
+        return [.. addresses];
+    }
+
+    /// <summary>A replica that ran as a client would report ready without voting.</summary>
+    private static IEnumerable<string> FindReplica(
+        SettingsBinder binder, IConfigurationSection section, EngineOptions options, string hostName)
+    {
+        if (new ClusterLayout(0, section["Address"] ?? "").ReplicasOn(hostName) is [var id])
+        {
+            yield return $"'{hostName}' is the host of replica {id}. Remove the setting, or rename a client's host";
+        }
+
+        if (binder.FullPath(options.Directory) is [_, ..] directory && PilotedStart.IsFormatted(directory))
+        {
+            yield return $"{directory} is a replica's data directory. Remove the setting, or clear Directory for a "
+                + "client that runs beside a replica";
+        }
+    }
+
+    private static IEnumerable<string> FindReplicaOnly(CoreEngineBuilder builder)
+    {
+        string[] all =
+        [
+            .. builder.ReplicaOnly,
+            .. builder.Groups.Keys
+                .Where(name => builder.HotStuff.ContainsKey(name) || "HotStuff".Equals(
+                    builder.Section[$"Groups:{name}:Protocol"]?.Trim(), StringComparison.OrdinalIgnoreCase))
+                .Select(static name => $"the HotStuff group '{name}', because it would have to trust one replica"),
+        ];
+        string remedy = $"Add these only if the setting {builder.Section.Path}:Replica is not 'none'";
+        return all is [] ? [] : [$"a client cannot use {string.Join(", nor ", all)}. {remedy}"];
+    }
+}

@@ -1,0 +1,162 @@
+using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
+using CoreEngine.Clients.Wire;
+using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
+using CoreEngine.Model;
+
+namespace CoreEngine.Clients.Serving;
+
+/// <summary>Runs the calls of all clients of one replica, within one budget. Thread-safe.</summary>
+internal sealed class CallServer : ICallServer, IDisposable
+{
+    /// <summary>The clients' part of the replica's memory budget.</summary>
+    private const int BudgetParts = 8;
+
+    /// <summary>A client closes its stream once it has moved. One that is frozen must not hold a stop up.</summary>
+    private static readonly TimeSpan MoveWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DrainWait = TimeSpan.FromSeconds(5);
+
+    private readonly uint _replica;
+    private readonly Dictionary<string, IServedService> _services;
+    private readonly ServiceMonitor _monitor;
+    private readonly CallTelemetry _telemetry;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly ConcurrentDictionary<long, ClientSession> _sessions = new();
+    private long _lastSession;
+    private int _running;
+
+    internal CallServer(Engine engine, Dictionary<string, IServedService> services, ServiceMonitor monitor)
+    {
+        (_replica, _services, _monitor, Stopping) = (engine.Replica, services, monitor, _stopping.Token);
+        Condition = new(engine, services);
+        Budget = new(long.Max(engine.Host.Options.Budget!.Bytes / BudgetParts, 2L * ClientLimits.ConnectionBytesMax));
+        _telemetry = new($"{engine.Replica}", () => _sessions.Count);
+    }
+
+    internal ReplicaCondition Condition { get; }
+
+    internal CallBudget Budget { get; }
+
+    internal CancellationToken Stopping { get; }
+
+    internal int Clients => _sessions.Count;
+
+    public async Task ServeAsync(IMessageStream<Replies, Calls> stream)
+    {
+        long id = Interlocked.Increment(ref _lastSession);
+        using ClientSession session = _sessions[id] = new(this, stream);
+        bool isFull = _sessions.Count > ClientLimits.ClientsMax;
+        if (isFull)
+        {
+            _monitor.Warn($"refuses clients beyond {ClientLimits.ClientsMax}. Run fewer, or add replicas");
+        }
+
+        await session.RunAsync(isFull ? $"it has {ClientLimits.ClientsMax} clients" : null).ConfigureAwait(false);
+        _ = _sessions.TryRemove(id, out _);
+    }
+
+    public async Task<Reply> ServeAsync(Call call, CancellationToken token)
+    {
+        // A probe takes a second without a quorum, which the call would add to its own wait.
+        Task renewal = Condition.RenewAsync();
+        await (Condition.State.Declines is "" ? Task.CompletedTask : renewal).ConfigureAwait(false);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(token, call.IsWatch ? Stopping : default);
+        var budget = new CallBudget(ClientLimits.ConnectionBytesMax, Budget);
+        Reply reply = Condition.State.Declines is [_, ..] cause ? Decline(call, cause)
+            : !budget.TryTake(call.CalculateSize() + ClientLimits.CallOverheadBytes) ? Decline(call, GrpcService.Busy)
+            : await RunAsync(call, budget, ended.Token).ConfigureAwait(false);
+        budget.Close();
+        return reply;
+    }
+
+    public void Dispose()
+    {
+        _telemetry.Dispose();
+        _stopping.Dispose();
+    }
+
+    internal Reply Decline(Call call, string cause)
+    {
+        if (cause == GrpcService.Busy && Budget.IsFull)
+        {
+            _monitor.Warn("declines calls, because its clients have used up their part of the memory budget");
+        }
+
+        return Counted(call, new() { Declined = cause }, null);
+    }
+
+    /// <summary>Does not throw. A write is proposed before this returns, so one client's calls keep their order.
+    /// </summary>
+    internal async Task<Reply> RunAsync(Call call, CallBudget budget, CancellationToken token)
+    {
+        using Activity? span = CallTelemetry.StartServing(call);
+        _ = Interlocked.Increment(ref _running);
+        Reply? reply;
+        try
+        {
+            reply = _services.TryGetValue(call.Service, out IServedService? service)
+                ? await service.ServeAsync(call, budget, token).ConfigureAwait(false)
+                : null;
+        }
+        catch (OperationCanceledException) when (token.IsCancellationRequested)
+        {
+            reply = new() { Declined = "the wait has ended" };
+        }
+        catch (Exception error)
+        {
+            // A query's own exception, or a bad argument. It reaches only its caller.
+            reply = new() { Failure = Failure.Of(error) };
+        }
+
+        _ = Interlocked.Decrement(ref _running);
+        return Counted(call, reply ?? NotDeployed(call), span);
+    }
+
+    /// <summary>Tells the clients to move, and waits for the calls that have been taken.</summary>
+    internal async Task DrainAsync()
+    {
+        Condition.Stop();
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        foreach (ClientSession session in _sessions.OrderBy(static it => it.Key).Select(static it => it.Value))
+        {
+            session.Flush();
+        }
+
+        for (long start = Ambient.Time.GetTimestamp(); MustWait(Ambient.Time.GetElapsedTime(start));)
+        {
+            await Ambient.Delay(10).ConfigureAwait(false);
+        }
+
+        foreach (ClientSession session in _sessions.OrderBy(static it => it.Key).Select(static it => it.Value))
+        {
+            session.Abort();
+        }
+
+        bool MustWait(TimeSpan waited) =>
+            Volatile.Read(ref _running) > 0 ? waited < DrainWait : !_sessions.IsEmpty && waited < MoveWait;
+    }
+
+    private Reply NotDeployed(Call call)
+    {
+        string cause = $"Replica {_replica} runs a release that does not add this service, or lacks this call.";
+        return call.BodyCase is Call.BodyOneofCase.Command or Call.BodyOneofCase.Query
+            ? call.Refuse(new(RefusalCode.NotDeployed, _replica), cause)
+            : new() { Declined = $"its release does not have {Failure.Shorten(call.Service)}" };
+    }
+
+    private Reply Counted(Call call, Reply reply, Activity? span)
+    {
+        IServedService? service = _services.GetValueOrDefault(call.Service);
+        bool isKnown = service?.Methods.ContainsKey(call.Method) == true;
+        _telemetry.Count(service is null ? "" : call.Service, isKnown ? call.Method : "", reply, span);
+        reply.Id = call.Id;
+        return reply;
+    }
+}

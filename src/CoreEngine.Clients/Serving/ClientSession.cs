@@ -1,0 +1,224 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
+using CoreEngine.Clients.Wire;
+using CoreEngine.IO;
+
+namespace CoreEngine.Clients.Serving;
+
+/// <summary>One client's stream on a replica. It never waits for the client: what does not fit is declined.</summary>
+internal sealed class ClientSession : IDisposable
+{
+    /// <summary>A larger reply is a read's, which the client can ask for again.</summary>
+    private const int SmallReplyBytes = 80 * 1024;
+
+    private readonly CallServer _server;
+    private readonly IMessageStream<Replies, Calls> _stream;
+    private readonly CallBudget _budget;
+    private readonly BatchSender<Reply> _sender;
+    private readonly CancellationTokenSource _ended = new();
+    private readonly CancellationToken _end;
+
+    /// <summary>Guards the fields after it, and keeps an abort away from a stream that has been handed back.</summary>
+    private readonly Lock _gate = new();
+    private readonly Dictionary<ulong, CancellationTokenSource> _watches = [];
+    private int _calls;
+    private int _unsent;
+    private bool _isOver;
+    private Task _sending = Task.CompletedTask;
+
+    /// <summary>The state that the client has; null before the first message.</summary>
+    private ReplicaState? _told;
+    private string? _refusal;
+    private long _receivedMs = Ambient.TickCount;
+    private long _sendingSinceMs = long.MaxValue;
+
+    internal ClientSession(CallServer server, IMessageStream<Replies, Calls> stream)
+    {
+        (_server, _stream, _end) = (server, stream, _ended.Token);
+        _budget = new(ClientLimits.ConnectionBytesMax, server.Budget);
+        _sender = new(SendAsync);
+    }
+
+    public void Dispose() => _ended.Dispose();
+
+    internal void Flush() => _sender.Flush();
+
+    internal void Abort()
+    {
+        lock (_gate)
+        {
+            if (!_isOver)
+            {
+                _stream.Abort();
+            }
+        }
+    }
+
+    /// <param name="refusal">Why this client is not served, or null.</param>
+    internal async Task RunAsync(string? refusal)
+    {
+        _refusal = refusal;
+        TimeSpan period = ClientLimits.SilenceMax / 5;
+        using ITimer watchdog = Ambient.Time.CreateTimer(_ => AbortIfStuck(), null, period, period);
+        try
+        {
+            await _server.Condition.RenewAsync().ConfigureAwait(false);
+            Flush();
+            while (await _stream.ReceiveAsync().ConfigureAwait(false) is { } batch)
+            {
+                Receive(batch);
+            }
+        }
+        catch (Exception)
+        {
+            // However the stream has broken, only this client is affected, and it connects again.
+        }
+
+        Abort();
+        lock (_gate)
+        {
+            _isOver = true;
+        }
+
+        _budget.Close();
+        await _ended.CancelAsync().ConfigureAwait(false);
+        await _sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void AbortIfStuck()
+    {
+        long since = long.Min(Volatile.Read(ref _receivedMs), Volatile.Read(ref _sendingSinceMs));
+        if (Ambient.TickCount - since >= ClientLimits.SilenceMax.TotalMilliseconds)
+        {
+            Abort();
+        }
+    }
+
+    private void Receive(Calls batch)
+    {
+        long now = Ambient.TickCount;
+        Volatile.Write(ref _receivedMs, now);
+        _ = _server.Condition.RenewAsync();
+        bool isLate = batch.ClockMs < now - ClientLimits.CallAgeMax.TotalMilliseconds;
+        string cause = _refusal ?? (isLate ? "the call has arrived too late" : _server.Condition.State.Declines);
+        foreach (Call call in batch.Calls_)
+        {
+            if (call.HasCancel)
+            {
+                Cancel(call.Id);
+            }
+            else
+            {
+                Start(call, cause);
+            }
+        }
+
+        if (batch.Calls_.Count == 0)
+        {
+            Flush();
+        }
+    }
+
+    private void Cancel(ulong id)
+    {
+        lock (_gate)
+        {
+            _ = _watches.GetValueOrDefault(id)?.CancelAsync();
+        }
+    }
+
+    private void Start(Call call, string declines)
+    {
+        int bytes = call.CalculateSize() + ClientLimits.CallOverheadBytes;
+        CancellationTokenSource? watch = null;
+        lock (_gate)
+        {
+            // A client that keeps its limits has no more replies outstanding than this.
+            if (_unsent > 2 * (ClientLimits.CallsMax + ClientLimits.WatchesMax))
+            {
+                throw new InvalidOperationException("The client sends calls, and does not read their replies.");
+            }
+
+            bool hasSlot = call.IsWatch
+                ? _watches.Count < ClientLimits.WatchesMax && !_watches.ContainsKey(call.Id)
+                : _calls < ClientLimits.CallsMax;
+            declines = declines is not "" || (hasSlot && _budget.TryTake(bytes)) ? declines : GrpcService.Busy;
+            if (declines is "" && call.IsWatch)
+            {
+                _watches[call.Id] = watch = CancellationTokenSource.CreateLinkedTokenSource(_end, _server.Stopping);
+            }
+
+            _calls += declines is "" && watch is null ? 1 : 0;
+        }
+
+        if (declines is "")
+        {
+            _ = RunAsync(call, bytes, watch);
+            return;
+        }
+
+        Enqueue(call, _server.Decline(call, declines));
+    }
+
+    private async Task RunAsync(Call call, int bytes, CancellationTokenSource? watch)
+    {
+        Reply reply = await _server.RunAsync(call, _budget, watch?.Token ?? _end).ConfigureAwait(false);
+        lock (_gate)
+        {
+            _calls -= watch is null ? 1 : 0;
+            _ = watch is not null && _watches.Remove(call.Id);
+            watch?.Dispose();
+        }
+
+        _budget.Return(bytes);
+        Enqueue(call, reply);
+    }
+
+    private void Enqueue(Call call, Reply reply)
+    {
+        int bytes = reply.CalculateSize();
+        if (_budget.TryTake(bytes, isForced: bytes <= SmallReplyBytes || call.Command is not null))
+        {
+            _ = Interlocked.Increment(ref _unsent);
+            _sender.Add(reply, bytes);
+        }
+        else if (!reply.HasDeclined)
+        {
+            Enqueue(call, new() { Id = call.Id, Declined = GrpcService.Busy });
+        }
+    }
+
+    private async Task SendAsync(List<Reply> replies, long bytes)
+    {
+        ReplicaState state = _server.Condition.State;
+        var batch = new Replies { Replies_ = { replies }, ClockMs = Ambient.TickCount };
+        if (!ReferenceEquals(state, _told))
+        {
+            batch.State = _refusal is null ? state : new() { Cluster = state.Cluster, Declines = _refusal };
+            _told = state;
+        }
+
+        Volatile.Write(ref _sendingSinceMs, batch.ClockMs);
+        try
+        {
+            lock (_gate)
+            {
+                _sending = _isOver ? _sending : _stream.SendAsync(batch);
+            }
+
+            await _sending.ConfigureAwait(false);
+        }
+        catch (Exception)
+        {
+            // The receiving loop ends too.
+            Abort();
+        }
+
+        Volatile.Write(ref _sendingSinceMs, long.MaxValue);
+        _ = Interlocked.Add(ref _unsent, -replies.Count);
+        _budget.Return(bytes);
+    }
+}

@@ -1,0 +1,56 @@
+using System;
+using System.Collections.Generic;
+using System.Text;
+using System.Text.Json;
+using System.Threading.Tasks;
+using System.Xml;
+using System.Xml.Linq;
+using CoreEngine.Generated;
+using CoreEngine.Hosting.DataProtection;
+
+namespace CoreEngine.Clients.Serving;
+
+/// <summary>Gives the key ring a query and a command, so that it is served as a replicated class is.</summary>
+internal sealed class KeyRingMethod(bool isQuery) : INamedMethod
+{
+    internal const string Elements = nameof(Elements);
+    internal const string Change = nameof(Change);
+
+    public bool IsQuery => isQuery;
+
+    public byte[] Shape => [];
+
+    internal static Dictionary<string, INamedMethod> All() =>
+        new() { [Elements] = new KeyRingMethod(isQuery: true), [Change] = new KeyRingMethod(isQuery: false) };
+
+    public ValueTask<CommandResult<byte[]>> ProposeAsync(Group group, ReadOnlySpan<byte> arguments, IdempotencyKey key)
+    {
+        KeyRingChange? change = JsonSerializer.Deserialize(arguments, KeyRingJson.Default.KeyRingChange);
+        return change?.Xml is { } xml && Encoding.UTF8.GetByteCount(xml) <= KeyRepository.MaxElementBytes && IsXml(xml)
+            ? ProposeAsync(group, change)
+            : throw new JsonException("The change has no XML, or too much.");
+    }
+
+    public Func<IStateMachine, byte[]> BindQuery(ReadOnlySpan<byte> arguments) => static machine =>
+        JsonSerializer.SerializeToUtf8Bytes(((KeyRingMachine)machine).State, KeyRingJson.Default.ImmutableListString);
+
+    /// <summary>One element that cannot be parsed would make every instance fail to load the ring.</summary>
+    private static bool IsXml(string text)
+    {
+        try
+        {
+            _ = XElement.Parse(text);
+            return true;
+        }
+        catch (XmlException)
+        {
+            return false;
+        }
+    }
+
+    private static async ValueTask<CommandResult<byte[]>> ProposeAsync(Group group, KeyRingChange change)
+    {
+        CommandResult<bool> result = await group.As<KeyRingMachine>().ProposeAsync(change).ConfigureAwait(false);
+        return new(result.Receipt, result.Status, [], result.Error);
+    }
+}

@@ -1,0 +1,155 @@
+using System;
+using System.Collections.Generic;
+using System.Security.Cryptography;
+using System.Text.Json;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
+using CoreEngine.Clients.Wire;
+using CoreEngine.Generated;
+using CoreEngine.IO;
+using CoreEngine.IO.Ring;
+using CoreEngine.Model;
+using Google.Protobuf;
+
+namespace CoreEngine.Clients.Serving;
+
+/// <summary>Serves commands, queries and live queries by their names.</summary>
+/// <remarks>Arguments are read strictly and proposed as a typed call, so a command is applied whole or refused.
+/// </remarks>
+internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, INamedMethod> methods, AppliedSignal applied)
+    : IServedService
+{
+    private readonly IGroup<IStateMachine> _machine = group.As<IStateMachine>();
+
+    public Group Group => group;
+
+    public IReadOnlyDictionary<string, INamedMethod> Methods => methods;
+
+    public async Task<Reply?> ServeAsync(Call call, CallBudget budget, CancellationToken token)
+    {
+        ByteString? arguments = call.Command?.Arguments ?? call.Query?.Arguments;
+        if (arguments is null)
+        {
+            return null;
+        }
+
+        if (methods.GetValueOrDefault(call.Method) is not { } method || method.IsQuery != (call.Query is not null))
+        {
+            return call.Refuse(new(RefusalCode.NotDeployed, group.Replica), $"Replica {group.Replica} runs a release "
+                + $"without this {(call.Query is null ? "command" : "query")}. Check the method's stored name.");
+        }
+
+        if (arguments.Length > Limits.EntryBytesMax)
+        {
+            return call.Refuse(new(RefusalCode.EntryTooLarge, (ulong)arguments.Length, Limits.EntryBytesMax), null);
+        }
+
+        Task<Reply> reply;
+        try
+        {
+            reply = Start(call, method, arguments.IsEmpty ? "{}"u8 : arguments.Span, budget, token);
+        }
+        catch (JsonException error)
+        {
+            return call.Refuse(new(RefusalCode.NotSerializable), Failure.Of(error).Message);
+        }
+
+        return await reply.ConfigureAwait(false);
+    }
+
+    private static Reply ReplyOf(in CommandResult<byte[]> result) => new()
+    {
+        Command = new()
+        {
+            Outcome = (CommandReply.Types.Outcome)result.Status,
+            Result = Bytes.Share(result.Status == CommandStatus.Applied ? result.Reply : default),
+            Error = result.Error ?? "",
+            Evidence = result.Receipt.ToMessage(),
+        },
+    };
+
+    private static Reply ReplyOf(in QueryResult<byte[]?> result) => result is { IsGranted: true, Value: null }
+        ? new() { Declined = GrpcService.Busy }
+        : new()
+        {
+            Query = new()
+            {
+                IsGranted = result.IsGranted,
+                Result = Bytes.Share(result.Value),
+                Error = result.IsGranted ? "" : $"{result.Point.Refusal}",
+                Evidence = result.Point.ToMessage(),
+            },
+        };
+
+    private static Read LevelOf(QueryRequest query) => query.Token is "" ? query.Freshness?.ToLevel() ?? default
+        : SessionToken.TryParse(query.Token, out SessionToken token) ? Read.AtLeast(token)
+        : throw new ArgumentException("The token is not one from an earlier reply.", nameof(query));
+
+    private Task<Reply> Start(
+        Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget, CancellationToken token) =>
+        call.Query is not { } query
+            ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default))
+        : query.HasUnless ? WatchAsync(method.BindQuery(arguments), query.Unless, budget, token)
+        : QueryAsync(method.BindQuery(arguments), LevelOf(query), budget, token);
+
+    private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal) =>
+        ReplyOf(await proposal.ConfigureAwait(false));
+
+    private async Task<Reply> QueryAsync(
+        Func<IStateMachine, byte[]> run, Read level, CallBudget budget, CancellationToken token) =>
+        ReplyOf(await ReadAsync(run, level, budget, token).ConfigureAwait(false));
+
+    /// <summary>Repeats the query when commands were applied, until its result is not the one that the client has.
+    /// </summary>
+    private async Task<Reply> WatchAsync(
+        Func<IStateMachine, byte[]> run, ByteString known, CallBudget budget, CancellationToken token)
+    {
+        for (Read level = Read.Linearizable; ;)
+        {
+            (ulong index, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
+            QueryResult<byte[]?> result = await ReadAsync(run, level, budget, default).ConfigureAwait(false);
+            TimeSpan pause = AppliedSignal.PauseAfter(start);
+            if (result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
+            {
+                Reply reply = ReplyOf(result);
+                reply.Query?.PauseMs = (uint)pause.TotalMilliseconds;
+                return reply;
+            }
+
+            (level, result) = (result.Point.Token.IsValid ? Read.AtLeast(result.Point.Token) : level, default);
+            await Ambient.Delay(pause, token).ConfigureAwait(false);
+            await applied.WhenPast(group, index).WaitAsync(token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>One turn can run a thousand queries, so each result counts from when it is made.</summary>
+    /// <returns>A granted result without a value if the budget is used up.</returns>
+    private async ValueTask<QueryResult<byte[]?>> ReadAsync(
+        Func<IStateMachine, byte[]> run, Read level, CallBudget budget, CancellationToken token)
+    {
+        int taken = 0;
+        try
+        {
+            return await _machine.QueryAsync(Run, level, token).ConfigureAwait(false);
+        }
+        finally
+        {
+            budget.Return(taken);
+        }
+
+        byte[]? Run(IStateMachine machine)
+        {
+            byte[]? json = budget.IsFull ? null : run(machine);
+            if (json?.Length > ClientLimits.ResultBytesMax)
+            {
+                throw new InvalidOperationException(
+                    $"The query's result has {json.Length} bytes, and a client gets at most "
+                    + $"{ClientLimits.ResultBytesMax}. Return it in pages.");
+            }
+
+            taken += json is not null && budget.TryTake(json.Length, isForced: true) ? json.Length : 0;
+            return json;
+        }
+    }
+}

@@ -1,0 +1,43 @@
+using System;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Clients.Wire;
+using CoreEngine.Hosting.Caching;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Hybrid;
+using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
+
+namespace CoreEngine.Clients.Serving;
+
+/// <summary>Serves the output cache as this replica's own middleware uses it.</summary>
+internal sealed class ServedOutputCache(Group group, ReplicatedOutputCache store) : IServedService
+{
+    public Group Group => group;
+
+    public async Task<Reply?> ServeAsync(Call call, CallBudget budget, CancellationToken token)
+    {
+        if (call.Cache is not { } request)
+        {
+            return null;
+        }
+
+        string key = Bytes.ToText(request.Key);
+        switch (request.Operation)
+        {
+            case Operation.Get:
+                ReadOnlyMemory<byte>? value = await store.FindAsync(key, default).ConfigureAwait(false);
+                return ServedCache.Found(value is null, value ?? default);
+            case Operation.Set:
+                string[] tags = [.. request.Tags.Select(Bytes.ToText)];
+                TimeSpan life = ServedCache.SpanOf(request.RelativeMs) ?? default;
+                await store.SetAsync(key, request.Value.ToByteArray(), tags, life, default).ConfigureAwait(false);
+                return ServedCache.Done();
+            case Operation.RemoveTag:
+                await store.EvictByTagAsync(key, default).ConfigureAwait(false);
+                return ServedCache.Done();
+            default:
+                return null;
+        }
+    }
+}

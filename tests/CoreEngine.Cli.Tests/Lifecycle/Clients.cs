@@ -24,7 +24,7 @@ internal sealed class Clients(IDeployment deployment)
     internal Parts[] Kinds => [.. AllKinds.Where(it => !deployment.Closed.HasFlag(it))];
 
     private IEnumerable<Parts> AllKinds =>
-        Enum.GetValues<Parts>().Where(it => it < Parts.Job && deployment.Parts.HasFlag(it));
+        Enum.GetValues<Parts>().Where(it => it is not (Parts.Job or Parts.All) && deployment.Parts.HasFlag(it));
 
     /// <summary>The numbers acknowledged so far.</summary>
     internal int[] Acknowledged => [.. _writes.Keys];

@@ -35,6 +35,7 @@ internal sealed class HostedDeployment : IDeployment
     private readonly ConcurrentDictionary<int, Machine> _running = new();
     private readonly ConcurrentDictionary<int, IGroup<Numbers>> _tenants = new();
     private readonly OutsideParts _outside = new();
+    private readonly RemotePart? _remote;
     private int _jobs;
 
     internal HostedDeployment(Parts parts, bool isHotStuff = false)
@@ -60,6 +61,8 @@ internal sealed class HostedDeployment : IDeployment
             // No load makes a simulation late, so it can have the defaults.
             Hosts.Settings["CloseTimeout"] = Hosts.Settings["DiskStall"] = null;
         }
+
+        _remote = parts.HasFlag(Parts.Remote) ? new(Hosts) : null;
     }
 
     public Parts Parts { get; }
@@ -78,7 +81,11 @@ internal sealed class HostedDeployment : IDeployment
     /// <summary>Adds registrations to the hosts that start from now on.</summary>
     internal Action<CoreEngineBuilder>? Extend { get; set; }
 
-    public ValueTask DisposeAsync() => Hosts.DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await (_remote?.DisposeAsync() ?? default);
+        await Hosts.DisposeAsync();
+    }
 
     public string DirectoryOf(int id) => Hosts.DirectoryOf(id);
 
@@ -156,6 +163,8 @@ internal sealed class HostedDeployment : IDeployment
                 return true;
             case Parts.Farm:
                 return await FarmPart.WriteAsync(Hosts[id], number, token);
+            case Parts.Remote:
+                return await _remote!.WriteAsync(number, token);
             case Parts.Rooms:
                 await Get<Engine>(id).ApplyYjsUpdateAsync(RoomOf(number), InsertionOf(number), null, token);
                 return true;
@@ -184,6 +193,8 @@ internal sealed class HostedDeployment : IDeployment
                 return await FindAsync(numbers, it => Get<IDistributedCache>(id).GetAsync($"{it}", token));
             case Parts.Farm:
                 return await FindAsync(numbers, async it => await FarmPart.HasAsync(Hosts[id], it, token) ? [] : null);
+            case Parts.Remote:
+                return await _remote!.ReadAsync(Hosts.Group<Marks>(id), token);
             case Parts.Rooms:
                 byte[]?[] rooms = await Task.WhenAll(
                     numbers.Select(RoomOf).Distinct().Select(room => Get<Engine>(id).ReadYjsRoomAsync(room, token)));
@@ -297,6 +308,7 @@ internal sealed class HostedDeployment : IDeployment
                 Parts.Locks => engine.AddLocks(),
                 Parts.Outbox => engine.AddOutbox<OutsideParts.Emitter>("outbox", _ => _outside),
                 Parts.Job => engine.AddLeaderService<Job>(),
+                Parts.Remote => _remote!.Add(engine),
                 _ => engine,
             };
         }

@@ -33,7 +33,12 @@ public enum Parts
 
     /// <summary>A leader service, which stores nothing.</summary>
     Job = 2048,
+
+    /// <summary>All that a replica writes itself.</summary>
     All = 4095,
+
+    /// <summary>A replicated class that is written through a client.</summary>
+    Remote = 4096,
 }
 
 /// <summary>How a replica ends. In real time, all are a kill.</summary>

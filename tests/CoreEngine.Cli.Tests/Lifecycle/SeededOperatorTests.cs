@@ -97,15 +97,17 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     private static IDeployment DrawDeployment(Random random) => random.Next(12) switch
     {
         < 3 when !Ambient.IsSimulated => new ServerDeployment(),
-        3 => new HostedDeployment(Parts.All),
+        3 => new HostedDeployment(Parts.All | Parts.Remote),
         _ => new HostedDeployment(DrawParts(random)),
     };
 
     /// <summary>A step costs in proportion to the groups, so most sites have few. Parts that the application opens
     /// on demand have more states than the others, and are drawn more often.</summary>
     private static Parts DrawParts(Random random) => Enum.GetValues<Parts>()
-        .Where(part => part != Parts.All && random.Next(part is Parts.Named or Parts.Tenant ? 2 : 8) == 0)
+        .Where(part => part != Parts.All && random.Next(OddsOf(part)) == 0)
         .DefaultIfEmpty(Parts.Group).Aggregate(static (all, part) => all | part);
+
+    private static int OddsOf(Parts part) => part is Parts.Named or Parts.Tenant ? 2 : part == Parts.Remote ? 4 : 8;
 
     private static Act[] ActsOf(bool isListed, Backups backups) =>
         isListed ? [Act.RollRestarts, Act.RollNewDisks, Act.SendCommands]

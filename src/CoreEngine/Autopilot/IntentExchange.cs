@@ -122,7 +122,10 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
 
     private void Send(uint replica, ulong incarnation)
     {
-        bool excludes = _shard.Roster!.Excludes(replica, incarnation);
+        // After a start, only open groups say who the members are. Until then, the stored incarnations do.
+        bool excludes = _shard.Roster is { HasGroups: true, Rows: [] }
+            ? !loop.Peers.IsAccepted(replica, incarnation)
+            : _shard.Roster!.Excludes(replica, incarnation);
         var intent = new IntentHeader(_shard.Log.Identity.Incarnation, incarnation, (ulong)replicas, Asks, excludes);
         FrameHeader header = intent.ToFrame(_shard.Replica, replica);
         byte[] text = Encoding.UTF8.GetBytes(Obstacles.GetValueOrDefault(replica, ""));

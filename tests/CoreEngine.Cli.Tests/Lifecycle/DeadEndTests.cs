@@ -1,4 +1,5 @@
 using System;
+using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
@@ -57,6 +58,29 @@ public sealed class DeadEndTests
         Assert.Contains("tenant", reply, StringComparison.Ordinal);
         await hosts.SetTenantAsync(isOpen: true);
         await site.AuditAsync();
+    }
+
+    [SimulatedFact]
+    public async Task An_empty_replica_learns_of_members_that_restarted_with_no_group_open()
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts);
+        await new Operator(site, new(1)).FormAsync();
+        string backups = Directory.CreateDirectory(Path.Combine(hosts.Hosts.Root, "backups")).FullName;
+        await hosts.BackUpAsync(1, Path.Combine(backups, "old.backup"));
+        await hosts.SetTenantAsync(isOpen: false);
+        await site.KillAsync(1, 2);
+        await site.StartAsync(1, 2);
+        await site.WipeAsync([3]);
+        hosts.Hosts.Settings["Backups:Directory"] = backups;
+
+        // It must not take the cluster for lost, and advise a restore.
+        await site.StartOnceAsync(3);
+
+        await site.UntilUnreadyAsync(3, "'tenant'");
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.AuditWritesAsync();
     }
 
     [SimulatedFact]

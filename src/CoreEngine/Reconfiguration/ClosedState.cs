@@ -63,7 +63,7 @@ internal static class ClosedState
         from it in others
         where Roster.Spans(it.Runtime.Options) && it.Members.Epoch <= Configuration.FirstEpoch
             && it.Frontiers.Committed > 0
-        select $"'{it.Name}' was restored, and has yet to form. Open it on every replica, or delete it";
+        select $"'{it.Name}' was restored, and has yet to form. Start every replica and open it there, or delete it";
 
     /// <summary>Names a closed group that a forced recovery has left without a quorum, or returns null.</summary>
     internal static string? FindUnrecovered(ChangeReply[] replies, IEnumerable<ChangeReply> surveys) => replies

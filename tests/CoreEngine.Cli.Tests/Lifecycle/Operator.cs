@@ -297,7 +297,9 @@ internal sealed class Operator(Site site, Random random)
         site.Require(lack is null, $"although it is ready, {lack}");
         await Task.WhenAll(site.Clients.Kinds.Select(part => site.WriteAsync(wiped, part)));
         await site.AuditWritesAsync();
-        await site.StartAsync(down);
+
+        // A restored group that has yet to form has asked for it already.
+        await site.StartAsync(site.Running.Contains(down) ? [] : [down]);
     }
 
     /// <summary>One replica loses its disk. Another is taken for lost, and returns after the recovery.</summary>

@@ -113,6 +113,11 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
             EndLasting();
         }
 
+        if (message.Contains("Start every replica", StringComparison.Ordinal))
+        {
+            await site.StartAsync([.. site.Wanted.Except(site.Running)]);
+        }
+
         if (hosts.Closed != 0 && Regex.IsMatch(message, "tenant"))
         {
             site.Say("open the tenant");

@@ -39,6 +39,9 @@ internal sealed class Site : IAsyncDisposable
     private readonly DateTimeOffset _began = Ambient.UtcNow;
     private int _lastDisk = MachinesMax;
 
+    /// <summary>When a command last succeeded. It may take longer than a check waits.</summary>
+    private DateTimeOffset _doneAt;
+
     internal Site(IDeployment deployment)
     {
         Deployment = deployment;
@@ -179,6 +182,7 @@ internal sealed class Site : IAsyncDisposable
         Require(command.IsCompleted, $"admin {string.Join(' ', words)} at {id} does not end");
         (bool isDone, string reply) = await command;
         Say($"admin {string.Join(' ', words)} at {id}: {reply}");
+        _doneAt = isDone ? Ambient.UtcNow : _doneAt;
         await (isDone ? Task.CompletedTask : Troubles?.FollowAsync(reply) ?? Task.CompletedTask);
         return isDone;
     }
@@ -190,7 +194,8 @@ internal sealed class Site : IAsyncDisposable
         {
             TimeSpan waited = Ambient.UtcNow - start;
             Troubles?.EndLastingAfter(waited);
-            Require(waited < Timeout || Ambient.UtcNow < Troubles?.NoticedBy + Timeout, left);
+            bool isFresh = Ambient.UtcNow < _doneAt + Hesitation;
+            Require(waited < Timeout || isFresh || Ambient.UtcNow < Troubles?.NoticedBy + Timeout, left);
             await Ambient.Delay(waited < 2 * Hesitation ? 50 : 500);
         }
     }

@@ -34,14 +34,14 @@ internal sealed class CallTelemetry : IDisposable
     /// </summary>
     internal static Activity? StartCalling(Call call)
     {
-        Activity? span = Activity.Current is null ? null : Source.StartActivity("client call", ActivityKind.Client);
+        Activity? span = Activity.Current is null ? null : Source.StartActivity("coreengine.call", ActivityKind.Client);
         call.Trace = span is { Recorded: true, IdFormat: ActivityIdFormat.W3C, Id: { } id } ? id : "";
         return Describe(span, call);
     }
 
     internal static Activity? StartServing(Call call) =>
         ActivityContext.TryParse(call.Trace, null, true, out var parent)
-        ? Describe(Source.StartActivity("serve client", ActivityKind.Server, parent), call)
+        ? Describe(Source.StartActivity("coreengine.serve", ActivityKind.Server, parent), call)
         : null;
 
     /// <param name="service">One that this side has, so that a caller cannot invent labels.</param>
@@ -51,13 +51,14 @@ internal sealed class CallTelemetry : IDisposable
         if (_calls.Enabled || span is not null)
         {
             string result = ResultOf(reply);
-            _ = span?.SetTag("result", result);
+            _ = span?.SetTag("coreengine.result", result)
+                .SetStatus(result is "answered" ? ActivityStatusCode.Unset : ActivityStatusCode.Error);
             _calls.Add(1, _replica, new("name", service), new("method", method), new("result", result));
         }
     }
 
     private static Activity? Describe(Activity? span, Call call) =>
-        span?.SetTag("name", call.Service).SetTag("method", call.Method);
+        span?.SetTag("coreengine.service", call.Service).SetTag("coreengine.method", call.Method);
 
     private static string ResultOf(Reply? reply) => reply switch
     {

@@ -38,7 +38,7 @@ internal static class ClientLimits
     /// <summary>A replica that was paused must not run a call on which its client has long given up.</summary>
     internal static readonly TimeSpan CallAgeMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>A replica disconnects a client that neither sends nor reads for this long.</summary>
+    /// <summary>A replica disconnects a client that stops sending, or reading, for this long.</summary>
     internal static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(15);
 
     /// <summary>A client moves about this often, which spreads the load again and checks the certificates.</summary>

@@ -28,16 +28,18 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
         IConfigurationSection section = builder.Section;
         var reader = new EngineSettings(binder, section);
         EngineOptions options = reader.ReadTuning(builder.Configure, HostSettings.OwnKeys);
+        Peer[] peers = [.. reader.ReadPeers(), .. options.Peers];
         int count = binder.Get<int>(section.GetSection("Replicas"));
         uint[] ids = count is > 0 and <= Limits.ReplicasMax
             ? [.. Enumerable.Range(1, count).Select(static id => (uint)id)]
-            : [.. reader.ReadPeers().Concat(options.Peers).Select(static peer => peer.Replica)];
+            : [.. peers.Select(static peer => peer.Replica)];
         EndPoint[] replicas = ReadAddresses(binder, section, ids);
         binder.Require(options.Cluster is not null, section, "Cluster", "is required: the replicas' name or ID");
         binder.Require(
             options.TransportSecurity is not null || replicas.All(IsLoopback), section, "TransportSecurity", NeedsTls);
         binder.Require(options.ProposalTimeout > TimeSpan.Zero, section, "ProposalTimeout", "must be positive");
-        string[] conflicts = [.. FindReplica(binder, section, options, hostName), .. FindReplicaOnly(builder)];
+        string[] conflicts =
+            [.. FindReplica(binder, section, options with { Peers = peers }, hostName), .. FindReplicaOnly(builder)];
         binder.Require(conflicts is [], section, "Replica", $"is 'none', but {string.Join("; and ", conflicts)}");
         TransportSecurity? tls = reader.FindFiles(options.TransportSecurity);
         binder.Require(
@@ -114,7 +116,12 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
     private static IEnumerable<string> FindReplica(
         SettingsBinder binder, IConfigurationSection section, EngineOptions options, string hostName)
     {
-        if (new ClusterLayout(0, section["Address"] ?? "").ReplicasOn(hostName) is [var id])
+        uint[] named =
+        [
+            .. new ClusterLayout(0, section["Address"] ?? "").ReplicasOn(hostName),
+            .. options.Peers.Where(peer => ClusterLayout.IsOn(peer, hostName)).Select(static peer => peer.Replica),
+        ];
+        if (named is [var id] && !"localhost".Equals(hostName, StringComparison.OrdinalIgnoreCase))
         {
             yield return $"'{hostName}' is the host of replica {id}. Remove the setting, or rename a client's host";
         }

@@ -73,11 +73,6 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "when the call would reach the leader",
             "bounded memory",
             "the connection to leader {0} was full or broke, and the call never arrived; retry"),
-        RefusalCode.NoReplica => new(
-            "a replica that serves this client",
-            "the group's state",
-            "answers that come from the group",
-            "this client reached no replica in time, and its health check says why; retry"),
         RefusalCode.LogFull => new(
             "a spare log segment on the disk",
             "whether the entry could be made durable",
@@ -233,6 +228,11 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
         >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),
         >= RefusalCode.NotDeployed and <= RefusalCode.NotSerializable => ReleaseRefusalText.Of(code),
         RefusalCode.LastServingMember => ReleaseRefusalText.Of(code),
+        RefusalCode.NoReplica => new(
+            "a replica that serves this client",
+            "the group's state",
+            "answers that come from the group",
+            "this client reached no replica in time, and its health check says why; retry"),
         _ => MemberRefusalText.Of(code),
     };
 }

@@ -42,7 +42,8 @@ internal sealed record ClusterLayout(int Replicas, string Address)
     }
 
     /// <summary>The IDs whose address names this host.</summary>
-    internal uint[] ReplicasOn(string hostName) => Array.FindAll(AllIds, id => Names(id, hostName));
+    internal uint[] ReplicasOn(string hostName) =>
+        Array.FindAll(AllIds, id => HasAddress(id) && IsOn(PeerOf(id), hostName));
 
     /// <summary>Turns the layout on, and puts the replica's number into its paths.</summary>
     internal EngineOptions Expand(EngineOptions options) => options with
@@ -73,7 +74,6 @@ internal sealed record ClusterLayout(int Replicas, string Address)
         .Replace("{id}", replica.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
         .Replace("{n}", (replica - 1).ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
 
-    private bool Names(uint replica, string hostName) => HasAddress(replica)
-        && PeerOf(replica).EndPoint is DnsEndPoint name
+    internal static bool IsOn(Peer peer, string hostName) => peer.EndPoint is DnsEndPoint name
         && name.Host.Split('.')[0].Equals(hostName.Split('.')[0], StringComparison.OrdinalIgnoreCase);
 }

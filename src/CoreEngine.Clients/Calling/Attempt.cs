@@ -1,13 +1,5 @@
-using System;
-using System.Collections.Generic;
-using System.Diagnostics.CodeAnalysis;
-using System.Linq;
-using System.Net;
-using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
-using CoreEngine.IO;
 
 namespace CoreEngine.Clients.Calling;
 

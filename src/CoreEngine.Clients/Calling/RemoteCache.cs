@@ -1,15 +1,10 @@
 using System;
 using System.Buffers;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
-using CoreEngine.Hosting;
 using CoreEngine.Hosting.Caching;
-using CoreEngine.Hosting.Farm;
 using CoreEngine.IO;
-using Microsoft.AspNetCore.OutputCaching;
-using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
 namespace CoreEngine.Clients.Calling;

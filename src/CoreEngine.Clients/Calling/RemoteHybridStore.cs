@@ -1,14 +1,9 @@
 using System;
-using System.Buffers;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
-using CoreEngine.Hosting;
 using CoreEngine.Hosting.Caching;
 using CoreEngine.Hosting.Farm;
-using CoreEngine.IO;
-using Microsoft.AspNetCore.OutputCaching;
 using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
@@ -31,7 +26,7 @@ internal sealed class RemoteHybridStore(CacheCaller cache, ServiceMonitor monito
             await cache.TryCallAsync(CacheCaller.RequestOf(Operation.Get, key), monitor, token).ConfigureAwait(false);
         bool isHit = reply is { IsFound: true } && HybridStore.MayReadShared(flags);
         HybridItem? item = isHit ? new(reply!.Value.Memory, reply.IsNull) : null;
-        return reply?.Miss is { } miss ? new(true, item, new(miss.History, miss.Position, miss.ChangedAt)) : default;
+        return reply?.Miss is { } miss ? new(true, item, miss.ToMiss()) : default;
     }
 
     public ValueOrigin OriginOf(string key, string[] tags, in HybridLookup lookup) =>
@@ -53,7 +48,7 @@ internal sealed class RemoteHybridStore(CacheCaller cache, ServiceMonitor monito
         }
 
         CacheRequest request = RequestOf(write);
-        request.Since = new() { History = write.Origin.Miss!.History, Position = write.Origin.Miss.Position };
+        request.Since = write.Origin.Miss!.ToMessage();
         return cache.FillAsync(request, monitor);
     }
 

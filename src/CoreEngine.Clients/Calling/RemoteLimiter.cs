@@ -43,8 +43,14 @@ internal sealed class RemoteLimiter(Caller caller, string name, RateLimitOptions
         string resource, int permitCount, CancellationToken cancellationToken)
     {
         UInt128 key = SharedLimiter.KeyOf(_rule, resource, permitCount);
-        Permit permit = Recall(key, permitCount)
-            ?? await AskAsync(key, resource, permitCount, cancellationToken).ConfigureAwait(false);
+        return Recall(key, permitCount) is { } rejection
+            ? Counted(rejection)
+            : await AskAsync(key, resource, permitCount, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>The replica counts the requests that reach it.</summary>
+    private Permit Counted(Permit permit)
+    {
         monitor.Count(permit.Result);
         return permit;
     }
@@ -66,7 +72,7 @@ internal sealed class RemoteLimiter(Caller caller, string name, RateLimitOptions
         if (answer.Checked?.Permit is not { } reply)
         {
             monitor.Warn($"rejects all requests: {answer.Cause}");
-            return answer.IsOverloaded ? Permit.Overloaded : NoReplica;
+            return Counted(answer.IsOverloaded ? Permit.Overloaded : NoReplica);
         }
 
         if (reply.Status == StatusCodes.Status429TooManyRequests)

@@ -1,15 +1,13 @@
 using System;
-using System.Buffers;
+using System.Collections.Concurrent;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
-using CoreEngine.Hosting;
-using CoreEngine.Hosting.Caching;
 using CoreEngine.Hosting.Farm;
-using CoreEngine.IO;
+using CoreEngine.Model;
+using Google.Protobuf;
 using Microsoft.AspNetCore.OutputCaching;
-using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
 namespace CoreEngine.Clients.Calling;
@@ -17,12 +15,28 @@ namespace CoreEngine.Clients.Calling;
 /// <summary>The output cache on a client. Only an eviction fails without a replica.</summary>
 internal sealed class RemoteOutputCache(CacheCaller cache, ServiceMonitor monitor) : IOutputCacheStore
 {
+    private const int MissesMax = 16_384;
+
+    /// <summary>By a key's hash, the earliest miss that no response has followed. The response takes it along, so it
+    /// cannot undo an eviction on its way.</summary>
+    private readonly ConcurrentDictionary<uint, Miss> _misses = new();
+    private int _missCount;
+
     public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
         CacheRequest request = CacheCaller.RequestOf(Operation.Get, key);
         CacheReply? reply = await cache.TryCallAsync(request, monitor, cancellationToken).ConfigureAwait(false);
-        monitor.Count(reply is null ? "bypass" : reply.IsFound ? "hit" : "miss");
+        if (reply is null)
+        {
+            // The replica counts the lookups that reach it.
+            monitor.Count("bypass");
+        }
+        else if (reply.Miss is { } miss)
+        {
+            Remember(request.Key, miss);
+        }
+
         return reply is { IsFound: true } ? reply.Value.ToByteArray() : null;
     }
 
@@ -36,6 +50,7 @@ internal sealed class RemoteOutputCache(CacheCaller cache, ServiceMonitor monito
         request.Tags.AddRange((tags ?? []).Select(
             tag => Bytes.OfText(tag ?? throw new ArgumentException("A tag is null.", nameof(tags)))));
         request.RelativeMs = (long)Math.Ceiling(validFor.TotalMilliseconds);
+        request.Since = _misses.TryRemove(Crc32C.Compute(request.Key.Span), out Miss? miss) ? miss : null;
         if (!CacheCaller.Fits(value.Length, cache.Options, monitor))
         {
             return default;
@@ -49,5 +64,14 @@ internal sealed class RemoteOutputCache(CacheCaller cache, ServiceMonitor monito
     {
         ArgumentNullException.ThrowIfNull(tag);
         return new(cache.CallAsync(CacheCaller.RequestOf(Operation.RemoveTag, tag), cancellationToken));
+    }
+
+    /// <summary>Responses that cannot be cached leave their misses behind.</summary>
+    private void Remember(ByteString key, Miss miss)
+    {
+        if (_misses.TryAdd(Crc32C.Compute(key.Span), miss) && Interlocked.Increment(ref _missCount) % MissesMax == 0)
+        {
+            _misses.Clear();
+        }
     }
 }

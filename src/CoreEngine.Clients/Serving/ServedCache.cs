@@ -1,11 +1,9 @@
 using System;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting.Caching;
 using Microsoft.Extensions.Caching.Distributed;
-using Microsoft.Extensions.Caching.Hybrid;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
 namespace CoreEngine.Clients.Serving;

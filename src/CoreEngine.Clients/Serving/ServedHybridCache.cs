@@ -1,10 +1,8 @@
 using System;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting.Caching;
-using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
@@ -25,7 +23,9 @@ internal sealed class ServedHybridCache(HybridStore store) : IServedService
         string key = ReplicatedCache.Checked(Bytes.ToText(request.Key));
         if (request.Operation == Operation.Get)
         {
-            return await LookUpAsync(key).ConfigureAwait(false);
+            // A hit has a position too, because the client may fail to read it.
+            HybridLookup lookup = await FindAsync(key).ConfigureAwait(false);
+            return ReplyOf(lookup.IsFresh ? lookup with { Miss = store.MissOf(key) } : lookup);
         }
 
         Task? change = request.Operation switch
@@ -39,21 +39,16 @@ internal sealed class ServedHybridCache(HybridStore store) : IServedService
         return change is null ? null : ServedCache.Done();
     }
 
+    internal static Reply ReplyOf(in HybridLookup lookup)
+    {
+        Reply reply = ServedCache.Found(lookup.Item is null, lookup.Item?.Bytes ?? default);
+        (reply.Cache.IsNull, reply.Cache.Miss) = (lookup.Item?.IsNull == true, lookup.Miss?.ToMessage());
+        return reply;
+    }
+
     /// <summary>The replica's own local entries are not for other instances.</summary>
     private ValueTask<HybridLookup> FindAsync(string key) =>
         store.LookUpAsync(key, HybridCacheEntryFlags.DisableLocalCacheRead, default);
-
-    private async Task<Reply> LookUpAsync(string key)
-    {
-        (bool isFresh, HybridItem? item, _) = await FindAsync(key).ConfigureAwait(false);
-        Reply reply = ServedCache.Found(item is null, item?.Bytes ?? default);
-        HybridIndex index = store.Index;
-        reply.Cache.IsNull = item?.IsNull == true;
-        reply.Cache.Miss = isFresh
-            ? new() { History = Group.History, Position = index.Position, ChangedAt = index.ChangedAt(key) }
-            : null;
-        return reply;
-    }
 
     private async Task SetAsync(string key, CacheRequest request)
     {

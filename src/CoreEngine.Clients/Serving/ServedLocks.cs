@@ -15,8 +15,7 @@ internal sealed class ServedLocks(GroupLockTransport table) : IServedService
 
     public async Task<Reply?> ServeAsync(Call call, CallBudget budget, CancellationToken token)
     {
-        LockResult? result = await (call.Lock is { } request ? RunAsync(request, token) : default)
-            .ConfigureAwait(false);
+        LockResult? result = call.Lock is { } request ? await RunAsync(request, token).ConfigureAwait(false) : null;
 
         // Another replica can serve it, and every command of the table is safe to repeat.
         return result is null ? null

@@ -4,8 +4,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting.Caching;
-using Microsoft.Extensions.Caching.Distributed;
-using Microsoft.Extensions.Caching.Hybrid;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
 namespace CoreEngine.Clients.Serving;
@@ -26,12 +24,12 @@ internal sealed class ServedOutputCache(Group group, ReplicatedOutputCache store
         switch (request.Operation)
         {
             case Operation.Get:
-                ReadOnlyMemory<byte>? value = await store.FindAsync(key, default).ConfigureAwait(false);
-                return ServedCache.Found(value is null, value ?? default);
+                return ServedHybridCache.ReplyOf(await store.FindAsync(key, default).ConfigureAwait(false));
             case Operation.Set:
                 string[] tags = [.. request.Tags.Select(Bytes.ToText)];
                 TimeSpan life = ServedCache.SpanOf(request.RelativeMs) ?? default;
-                await store.SetAsync(key, request.Value.ToByteArray(), tags, life, default).ConfigureAwait(false);
+                await store.SetAsync(key, request.Value.ToByteArray(), tags, (life, request.Since?.ToMiss()), default)
+                    .ConfigureAwait(false);
                 return ServedCache.Done();
             case Operation.RemoveTag:
                 await store.EvictByTagAsync(key, default).ConfigureAwait(false);

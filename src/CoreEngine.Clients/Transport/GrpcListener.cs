@@ -53,7 +53,8 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline)
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Configure(kestrel, options));
         builder.Services.AddSingleton(new GrpcService(server)).AddGrpc(static grpc =>
             (grpc.MaxReceiveMessageSize, grpc.CompressionProviders) = (ClientLimits.MessageBytesMax, []));
-        builder.Logging.AddProvider(new Warnings(options.Loggers)).SetMinimumLevel(LogLevel.Warning);
+        builder.Logging.SetMinimumLevel(LogLevel.Warning).Services
+            .AddSingleton<ILoggerProvider>(_ => new Warnings(options.Loggers));
         WebApplication app = builder.Build();
         IApplicationBuilder routes = new ApplicationBuilder(app.Services).UseRouting()
             .UseEndpoints(static endpoints => endpoints.MapGrpcService<GrpcService>());

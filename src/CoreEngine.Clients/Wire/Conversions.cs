@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Hosting.Caching;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Guarantees;
@@ -150,6 +151,11 @@ internal static class Conversions
             Guarantee = new((Scope)it.Scope, (Order)it.Order, (Visibility)it.Visibility, recency, default, default),
         };
     }
+
+    internal static Miss ToMessage(this HybridMiss miss) =>
+        new() { History = miss.History, Position = miss.Position, ChangedAt = miss.ChangedAt };
+
+    internal static HybridMiss ToMiss(this Miss miss) => new(miss.History, miss.Position, miss.ChangedAt);
 
     private static Reason? ToMessage(this Refusal refusal) => refusal.Code == RefusalCode.None ? null : new()
     {

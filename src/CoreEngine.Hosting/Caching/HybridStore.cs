@@ -184,6 +184,13 @@ internal sealed class HybridStore(
         }
     }
 
+    /// <summary>For a client, after a fresh lookup.</summary>
+    internal HybridMiss MissOf(string key)
+    {
+        HybridIndex index = Index;
+        return new(group.History, index.Position, index.ChangedAt(key));
+    }
+
     internal static CacheCommand CommandOf(string key, int bytes, TimeSpan expiration, CacheOptions limits)
     {
         ReplicatedCache.CheckSize(bytes, limits);

@@ -15,21 +15,26 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barr
     : IOutputCacheStore
 {
     public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken) =>
-        (await FindAsync(key, cancellationToken).ConfigureAwait(false))?.ToArray();
+        (await FindAsync(key, cancellationToken).ConfigureAwait(false)).Item?.Bytes.ToArray();
 
-    /// <summary>Shares the state's bytes.</summary>
-    internal async ValueTask<ReadOnlyMemory<byte>?> FindAsync(string key, CancellationToken cancellationToken)
+    public ValueTask SetAsync(
+        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken) =>
+        SetAsync(key, value, tags, (validFor, null), cancellationToken);
+
+    internal async ValueTask<HybridLookup> FindAsync(string key, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
-        (bool isFresh, HybridItem? item, _) =
-            await store.LookUpAsync(NameOf(key), default, cancellationToken).ConfigureAwait(false);
-        monitor.Count(item is not null ? "hit" : isFresh ? "miss" : "bypass");
-        return item?.Bytes;
+        key = NameOf(key);
+        HybridLookup lookup = await store.LookUpAsync(key, default, cancellationToken).ConfigureAwait(false);
+        monitor.Count(lookup.Item is not null ? "hit" : lookup.IsFresh ? "miss" : "bypass");
+        return lookup is { IsFresh: true, Item: null } ? lookup with { Miss = store.MissOf(key) } : lookup;
     }
 
-    public async ValueTask SetAsync(
-        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
+    /// <param name="life">For a client's response, also the miss after which it was made.</param>
+    internal async ValueTask SetAsync(
+        string key, byte[] value, string[]? tags, (TimeSpan, HybridMiss?) life, CancellationToken cancellationToken)
     {
+        (TimeSpan validFor, HybridMiss? since) = life;
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(value);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(validFor, TimeSpan.Zero);
@@ -45,7 +50,9 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barr
         key = NameOf(key);
         ValueOrigin origin = store.OriginOf(key, names, default);
         using ChangeWatch? watch = origin.Watch;
-        if (!(await store.LookUpAsync(key, default, cancellationToken).ConfigureAwait(false)).IsFresh)
+        if (!(await store.LookUpAsync(key, default, cancellationToken).ConfigureAwait(false)).IsFresh
+            || (since is not null
+                && (since.History != store.Group.History || store.Index.MayHaveChanged(key, names, since.Position))))
         {
             return;
         }

@@ -120,6 +120,21 @@ public sealed class ServiceTests
     }
 
     [SimulatedFact]
+    public async Task A_response_that_a_client_began_before_an_eviction_is_not_stored()
+    {
+        await using ClientSite site = await StartAsync(static it => it.AddOutputCache(), replicas: 1);
+        IOutputCacheStore pages = site.Get<IOutputCacheStore>(A);
+        Assert.Null(await pages.GetAsync("page", default));
+        await site.Get<IOutputCacheStore>(B).EvictByTagAsync("tag", default);
+
+        await pages.SetAsync("page", [1], ["tag"], Hour, default);
+        Assert.Null(await pages.GetAsync("page", default));
+
+        await pages.SetAsync("page", [2], ["tag"], Hour, default);
+        Assert.Equal([2], await pages.GetAsync("page", default));
+    }
+
+    [SimulatedFact]
     public async Task Without_a_replica_factories_and_endpoints_run_at_once_and_removals_and_permits_fail()
     {
         await using ClientSite site = await StartAsync(

@@ -48,7 +48,8 @@ internal static class ClientCallsTarget
         {
             try
             {
-                Decode(call);
+                ConvertOptions(call);
+                DecodePayloads(call);
             }
             catch (Exception error) when (error is ArgumentException or JsonException)
             {
@@ -59,7 +60,7 @@ internal static class ClientCallsTarget
         return true;
     }
 
-    private static void Decode(Call call)
+    private static void ConvertOptions(Call call)
     {
         if (call.Query?.Freshness?.ToLevel() is { } level)
         {
@@ -72,8 +73,12 @@ internal static class ClientCallsTarget
         }
 
         _ = SessionToken.TryParse(call.Query?.Token, out _);
-        _ = LockCommand.TryRead((call.Lock?.Command ?? ByteString.Empty).Span, out _);
-        _ = HybridValue.TryRead((call.Cache?.Value ?? ByteString.Empty).Span, out _, out _);
+    }
+
+    private static void DecodePayloads(Call call)
+    {
+        _ = LockCommand.TryRead((call.Lock ?? new()).Command.Span, out _);
+        _ = HybridValue.TryRead((call.Cache ?? new()).Value.Span, out _, out _);
         ByteString text = call.Cache?.Key ?? call.Permit?.Key ?? ByteString.Empty;
         Invariant.Holds(Bytes.OfText(Bytes.ToText(text)) == text);
         if ((call.Command?.Arguments ?? call.Query?.Arguments) is { } arguments)

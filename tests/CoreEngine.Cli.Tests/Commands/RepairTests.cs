@@ -1,6 +1,8 @@
 using System;
 using System.Collections.Generic;
 using System.IO;
+using System.Linq;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -66,6 +68,26 @@ public sealed class RepairTests
         Assert.Equal(ExitCode.Ok, await Program.Main([.. renew, "--new-authority"]));
         Assert.Equal(ExitCode.Ok, await Program.Main(renew));
         Assert.StartsWith(root, await File.ReadAllTextAsync(files.Sub("trust.pem")), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_certificate_for_clients_is_issued_on_request_and_then_renewed_with_the_others()
+    {
+        using var files = new ScratchDirectory();
+        string[] renew = ["certificates", "--cluster", "shop", "--out", files.Path];
+        Assert.Equal(ExitCode.Ok, await Program.Main(renew));
+        Assert.False(File.Exists(files.Sub("client.pem")));
+
+        Assert.Equal(ExitCode.Ok, await Program.Main([.. renew, "--client"]));
+        string first = await File.ReadAllTextAsync(files.Sub("client.pem"));
+        using var certificate = X509Certificate2.CreateFromPemFile(files.Sub("client.pem"), files.Sub("client.key"));
+        Assert.Matches(
+            @"^client\.[0-9a-f]{32}\.coreengine$",
+            Assert.Single(
+                certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().Single().EnumerateDnsNames()));
+
+        Assert.Equal(ExitCode.Ok, await Program.Main(renew));
+        Assert.NotEqual(first, await File.ReadAllTextAsync(files.Sub("client.pem")));
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -13,9 +14,12 @@ namespace CoreEngine.Hosting;
 
 /// <summary>Turns the engine's results into HTTP responses. Status 503 always means that a retry is safe.</summary>
 /// <remarks>Replies and values are written with the application's HTTP JSON options. Problems go through its
-/// <see cref="IProblemDetailsService"/>, if it has one.</remarks>
+/// <see cref="IProblemDetailsService"/>, if it has one. A rejection is a JSON string, unless the request accepts
+/// <c>application/problem+json</c> by name.</remarks>
 public static partial class HttpResultExtensions
 {
+    private const string ProblemType = "application/problem+json";
+
     /// <summary>ASP.NET Core's default options. A trimmed application may lack the contracts of errors.</summary>
     private static readonly ErrorJson Errors =
         new(new(JsonSerializerDefaults.Web) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
@@ -33,7 +37,10 @@ public static partial class HttpResultExtensions
         CommandStatus.ReplyLost when result.Receipt is { IsReplyEvicted: true, IsReplyTooLarge: false } =>
             Problem(result.Error, Status410Gone),
         CommandStatus.ReplyLost => TypedResults.StatusCode(Status202Accepted),
-        CommandStatus.Rejected => TypedResults.Json(result.Error, Errors.String, statusCode: Status409Conflict),
+        CommandStatus.Rejected => new ErrorResult(
+            result.Error!,
+            Status409Conflict,
+            TypedResults.Json(result.Error, Errors.String, statusCode: Status409Conflict)),
         CommandStatus.Refused => Problem(result.Error, StatusOf(result.Receipt.Refusal)),
         _ when result.HasKey => Problem(result.Error, Status503ServiceUnavailable),
         _ => Problem($"{result.Error} A retry could apply it twice.", Status500InternalServerError),
@@ -51,6 +58,10 @@ public static partial class HttpResultExtensions
         return result.Value is null ? TypedResults.NotFound() : TypedResults.Ok(result.Value);
     }
 
+    /// <summary>Plain text, unless the request asks for problem details.</summary>
+    internal static IResult TextError(string detail, int status) =>
+        new ErrorResult(detail, status, TypedResults.Text(detail, statusCode: status));
+
     private static ProblemResult Problem(string? detail, int status) =>
         new(TypedResults.Problem(detail, statusCode: status).ProblemDetails);
 
@@ -62,6 +73,25 @@ public static partial class HttpResultExtensions
             or RefusalCode.NotSupportedByProtocol => Status422UnprocessableEntity,
         _ => Status503ServiceUnavailable,
     };
+
+    /// <summary>Programs rely on the body that a release has sent, so only a request can ask for the common form.
+    /// </summary>
+    private sealed class ErrorResult(string detail, int status, IResult usual)
+        : IResult, IStatusCodeHttpResult, IValueHttpResult, IValueHttpResult<string>
+    {
+        public int? StatusCode => status;
+
+        public string Value => detail;
+
+        object IValueHttpResult.Value => detail;
+
+        public Task ExecuteAsync(HttpContext httpContext)
+        {
+            bool wantsProblem = httpContext.Request.GetTypedHeaders().Accept.Any(static it =>
+                it.Quality is not 0 && it.MediaType.Equals(ProblemType, StringComparison.OrdinalIgnoreCase));
+            return (wantsProblem ? Problem(detail, status) : usual).ExecuteAsync(httpContext);
+        }
+    }
 
     /// <summary>Unlike the framework's result, this also works in a trimmed application without that service.</summary>
     private sealed class ProblemResult(ProblemDetails problem) : IResult, IStatusCodeHttpResult, IValueHttpResult
@@ -80,7 +110,7 @@ public static partial class HttpResultExtensions
                 return;
             }
 
-            await TypedResults.Json(problem, Errors.ProblemDetails, "application/problem+json", problem.Status)
+            await TypedResults.Json(problem, Errors.ProblemDetails, ProblemType, problem.Status)
                 .ExecuteAsync(httpContext).ConfigureAwait(false);
         }
     }

@@ -44,6 +44,8 @@ public sealed class HttpResultTests
             {
                 JsonElement body = await WriteWithoutReflectionAsync(result.ToHttpResult());
                 Assert.Equal(result.Error, (status == 409 ? body : body.GetProperty("detail")).GetString());
+                body = await WriteWithoutReflectionAsync(result.ToHttpResult(), accept: "application/problem+json");
+                Assert.Equal(result.Error, body.GetProperty("detail").GetString());
             }
         }
 
@@ -107,7 +109,7 @@ public sealed class HttpResultTests
     }
 
     private static async Task<JsonElement> WriteWithoutReflectionAsync(
-        IResult result, Action<IServiceCollection>? configure = null)
+        IResult result, Action<IServiceCollection>? configure = null, string accept = "*/*")
     {
         IServiceCollection application = new ServiceCollection()
             .ConfigureHttpJsonOptions(it => it.SerializerOptions.TypeInfoResolverChain.Clear());
@@ -115,6 +117,7 @@ public sealed class HttpResultTests
         await using ServiceProvider services = application.AddLogging().BuildServiceProvider();
         using var body = new MemoryStream();
         var context = new DefaultHttpContext { RequestServices = services, Response = { Body = body } };
+        context.Request.Headers.Accept = accept;
         await result.ExecuteAsync(context);
         Assert.Equal(StatusOf(result), context.Response.StatusCode);
         return JsonElement.Parse(body.ToArray());

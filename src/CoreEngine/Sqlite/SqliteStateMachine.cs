@@ -47,7 +47,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         : base(commands, replies)
     {
         ArgumentNullException.ThrowIfNull(connect);
-        (_connect, _temporary) = (connect, new(connect));
+        (_connect, _temporary, FullVolume) = (connect, new(connect), new(LogWarning));
     }
 
     /// <summary>A hash of which commands were rejected. The engine compares the tables separately.</summary>
@@ -69,6 +69,8 @@ public abstract class SqliteStateMachine<TCommand, TReply>
 
     internal CommandRunner Runner =>
         _runner ?? throw new InvalidOperationException("The database is not open. Use it in Apply or a query.");
+
+    internal FullVolume FullVolume { get; }
 
     long IJournaledViews.JournalBytes => _runner?.Checkpoints.FileBytes ?? 0;
 
@@ -150,38 +152,20 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         _temporary.ProvideIfLost(Connection);
         PrepareConnection();
         Runner.KeepsOldSql = Rules.KeepsOldSql;
-        try
+        FullVolume.Reset();
+        for (ulong digest = RejectionDigest; ; RejectionDigest = digest)
         {
-            if (batch.Rise is { } rise)
+            try
             {
-                await MigrateAsync(batch, rise).ConfigureAwait(false);
+                await CommitAsync(batch, cancellationToken).ConfigureAwait(false);
+                break;
             }
-            else
+            catch (DbException error)
+                when (Rules.IsStrict && batch.Rise is null && FullVolume.MayCure(error, Connection.DataSource))
             {
-                await ApplyBatchAsync(batch, cancellationToken).ConfigureAwait(false);
+                await FullVolume.WaitAsync(Connection.DataSource, cancellationToken).ConfigureAwait(false);
+                PrepareConnection();
             }
-
-            Runner.ExecutePrepared(
-                """
-                REPLACE INTO coreengine_progress VALUES ($1, $2);
-                DELETE FROM coreengine_progress WHERE idx < $3;
-                UPDATE coreengine_state SET digest = $4 WHERE digest <> $4;
-                COMMIT
-                """,
-                (long)batch.LastIndex,
-                batch.CreateRecord(),
-                batch is { Commands.Count: 0, Rise: null, KeepFrom: 0 } ? Unused : (long)batch.KeepFrom,
-                unchecked((long)RejectionDigest));
-        }
-        catch
-        {
-            // The rollback may undo a schema change.
-            _isReset = false;
-            throw;
-        }
-        finally
-        {
-            Runner.ExecutePrepared(SqlCommands.EndTransaction);
         }
 
         if (Runner.Checkpoints.AreAutomatic)
@@ -372,6 +356,44 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         }
 
         _isReset = Rules.IsStrict;
+    }
+
+    /// <summary>Runs a batch's transaction, and rolls it back if that fails.</summary>
+    private async ValueTask CommitAsync(PersistentBatch batch, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (batch.Rise is { } rise)
+            {
+                await MigrateAsync(batch, rise).ConfigureAwait(false);
+            }
+            else
+            {
+                await ApplyBatchAsync(batch, cancellationToken).ConfigureAwait(false);
+            }
+
+            Runner.ExecutePrepared(
+                """
+                REPLACE INTO coreengine_progress VALUES ($1, $2);
+                DELETE FROM coreengine_progress WHERE idx < $3;
+                UPDATE coreengine_state SET digest = $4 WHERE digest <> $4;
+                COMMIT
+                """,
+                (long)batch.LastIndex,
+                batch.CreateRecord(),
+                batch is { Commands.Count: 0, Rise: null, KeepFrom: 0 } ? Unused : (long)batch.KeepFrom,
+                unchecked((long)RejectionDigest));
+        }
+        catch
+        {
+            // The rollback may undo a schema change.
+            _isReset = false;
+            throw;
+        }
+        finally
+        {
+            Runner.ExecutePrepared(SqlCommands.EndTransaction);
+        }
     }
 
     /// <summary>A ROLLBACK constraint undoes the whole batch. It then starts again without that command.</summary>

@@ -126,6 +126,31 @@ public sealed class SqlErrorTests : IDisposable
     }
 
     [SimulatedTheory]
+    [InlineData("INSERT INTO users VALUES (2, zeroblob(1000000))")]
+    [InlineData("CREATE TABLE more AS SELECT zeroblob(1000000)")]
+    public async Task A_batch_waits_while_its_volume_is_full_and_then_applies_once(string large)
+    {
+        SqlReplica peer = await _replicas.OpenAsync(Schema);
+        SqlReplica replica = await _replicas.OpenAsync(Schema, prepare: static connection =>
+        {
+            connection.Open();
+            _ = connection.Execute("PRAGMA max_page_count = 100");
+        });
+        int attempts = 0;
+        replica.FullVolume.Measure = file =>
+        {
+            _ = ++attempts == 5 ? replica.Database.Execute("PRAGMA max_page_count = 10000") : 0;
+            return 0;
+        };
+
+        string[] batch = ["INSERT INTO log VALUES (1)", "INSERT INTO users VALUES (2, 'ann')", large];
+        string[] replies = await replica.BatchAsync(batch);
+        Assert.Equal(await peer.BatchAsync(batch), replies);
+        Assert.Equal((5, "!", "1"), (attempts, replies[1][..1], replica.Rows("SELECT n FROM log")));
+        Assert.Equal((peer.StateDigest, peer.Hash()), (replica.StateDigest, replica.Hash()));
+    }
+
+    [SimulatedTheory]
     [InlineData("SELECT * FROM missing")]
     [InlineData("SELECT 1; UPDATE log SET missing = 1")]
     [InlineData("SELEC 1")]

@@ -14,6 +14,10 @@ internal static class ClientLimits
     internal const int CallsMax = 1024;
     internal const int CallBytesMax = 8 * MiB;
 
+    /// <summary>Further slots, with as many bytes, for calls that must not wait behind those of a stalled service.
+    /// </summary>
+    internal const int UrgentCallsMax = 1024;
+
     /// <summary>Calls on one connection that wait for a change: live queries and queued locks.</summary>
     internal const int WatchesMax = 4096;
 

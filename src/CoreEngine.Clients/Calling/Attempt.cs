@@ -1,5 +1,6 @@
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
+using CoreEngine.IO;
 
 namespace CoreEngine.Clients.Calling;
 
@@ -19,7 +20,25 @@ internal sealed class Attempt(Call call, int bytes, bool mayRepeat)
 
     internal bool IsWatch { get; } = call.IsWatch;
 
+    /// <summary>It does not wait for the slots of ordinary calls.</summary>
+    internal bool IsUrgent { get; init; }
+
+    /// <summary>The <see cref="Ambient.TickCount"/> until which it waits for a slot. Later, its key may have expired.
+    /// </summary>
+    internal long DueMs { get; init; }
+
     internal void Decline(string cause) => TrySetResult(new() { Declined = cause });
+
+    /// <returns>Whether it has ended, now or earlier.</returns>
+    internal bool EndIfOverdue()
+    {
+        if (Ambient.TickCount > DueMs)
+        {
+            Decline(Answer.Overloaded);
+        }
+
+        return Task.IsCompleted;
+    }
 
     internal Call TakeCall()
     {

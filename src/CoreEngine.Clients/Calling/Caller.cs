@@ -123,7 +123,7 @@ internal sealed class Caller(ReplicaLink link, CallTelemetry telemetry)
     private static Answer Add(in Answer earlier, Reply? reply, Connection connection) => reply switch
     {
         null => new(null, true, $"{connection.Address} did not reply: {connection.Cause ?? "the time is up"}"),
-        { Declined: Attempt.TooManyWatches } => new(null, earlier.MayHaveRun, reply.Declined),
+        { Declined: Attempt.TooManyWatches or Answer.Overloaded } => new(null, earlier.MayHaveRun, reply.Declined),
         { HasDeclined: true } => new(null, earlier.MayHaveRun, $"{connection.Address} declined: {reply.Declined}"),
         _ => new(reply, earlier.MayHaveRun || reply.Command?.Outcome == CommandReply.Types.Outcome.Unknown),
     };
@@ -161,7 +161,12 @@ internal sealed class Caller(ReplicaLink link, CallTelemetry telemetry)
             return Task.FromResult<Reply?>(call.Refuse(refused.Refusal, refused.Message));
         }
 
-        var attempt = new Attempt(call, bytes, terms.MayRepeat);
+        var attempt = new Attempt(call, bytes, terms.MayRepeat)
+        {
+            IsUrgent = terms.HasDeadline || call.Lock is not null
+                || call.Query?.Freshness?.Level == Freshness.Types.Level.Local,
+            DueMs = Ambient.TickCount + (long)left.TotalMilliseconds,
+        };
         connection.Start(attempt);
         TimeSpan limit = terms.HasDeadline ? new TimeSpan(long.Max(left.Ticks, 0)) + ReplyGrace
             : Timeout.InfiniteTimeSpan;

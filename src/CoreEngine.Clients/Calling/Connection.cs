@@ -35,10 +35,10 @@ internal sealed class Connection
     /// <summary>Guards the fields after it.</summary>
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Attempt> _sent = [];
-    private readonly Queue<Attempt> _waiting = new();
+    private readonly Lane _ordinary = new(ClientLimits.CallsMax);
+    private readonly Lane _urgent = new(ClientLimits.UrgentCallsMax);
     private ulong _lastId;
     private int _watches;
-    private long _bytes;
     private long _progress;
     private int _idleTicks;
 
@@ -96,14 +96,13 @@ internal sealed class Connection
             {
                 attempt.Decline(Cause ?? Attempt.TooManyWatches);
             }
-            else if (attempt.IsWatch)
+            else if (LaneOf(attempt) is null or { HasSlot: true })
             {
                 Send(attempt);
             }
             else
             {
-                _waiting.Enqueue(attempt);
-                SendWaiting();
+                LaneOf(attempt)!.Waiting.Enqueue(attempt);
             }
         }
     }
@@ -133,7 +132,7 @@ internal sealed class Connection
             Cause ??= cause;
             _ = _retired.TrySetResult();
             _ = _opened.TrySetResult();
-            while (_waiting.TryDequeue(out Attempt? attempt))
+            while (_ordinary.Waiting.TryDequeue(out Attempt? attempt) || _urgent.Waiting.TryDequeue(out attempt))
             {
                 attempt.Decline(Cause);
             }
@@ -180,12 +179,13 @@ internal sealed class Connection
         }
     }
 
-    private void SendWaiting()
+    private Lane? LaneOf(Attempt attempt) => attempt.IsWatch ? null : attempt.IsUrgent ? _urgent : _ordinary;
+
+    private void SendWaiting(Lane lane)
     {
-        while (_sent.Count - _watches < ClientLimits.CallsMax && _bytes < ClientLimits.CallBytesMax
-            && _waiting.TryDequeue(out Attempt? attempt))
+        while (lane.HasSlot && lane.Waiting.TryDequeue(out Attempt? attempt))
         {
-            if (!attempt.Task.IsCompleted)
+            if (!attempt.EndIfOverdue())
             {
                 Send(attempt);
             }
@@ -197,7 +197,7 @@ internal sealed class Connection
         attempt.Id = ++_lastId;
         _sent.Add(attempt.Id, attempt);
         _watches += attempt.IsWatch ? 1 : 0;
-        _bytes += attempt.IsWatch ? 0 : attempt.Bytes;
+        LaneOf(attempt)?.Take(attempt);
         _sender.Add(attempt.TakeCall(), attempt.Bytes);
     }
 
@@ -245,12 +245,13 @@ internal sealed class Connection
                 if (_sent.Remove(reply.Id, out Attempt? attempt))
                 {
                     _watches -= attempt.IsWatch ? 1 : 0;
-                    _bytes -= attempt.IsWatch ? 0 : attempt.Bytes;
+                    LaneOf(attempt)?.Return(attempt);
                     _ = attempt.TrySetResult(reply);
                 }
             }
 
-            SendWaiting();
+            SendWaiting(_urgent);
+            SendWaiting(_ordinary);
         }
 
         if (batch.State is { } state)
@@ -283,6 +284,8 @@ internal sealed class Connection
         bool isSilent;
         lock (_gate)
         {
+            _ordinary.Sweep();
+            _urgent.Sweep();
             bool hasProgress = _state is not null && _progress != _stream.Progress;
             _progress = _stream.Progress;
             _unansweredTicks = hasProgress ? -1 : _unansweredTicks + (_unansweredTicks < 0 ? 0 : 1);

@@ -13,6 +13,7 @@ internal sealed class ClientSession : IDisposable
 {
     /// <summary>A larger reply is a read's, which the client can ask for again.</summary>
     private const int SmallReplyBytes = 80 * 1024;
+    private const int CallsMax = ClientLimits.CallsMax + ClientLimits.UrgentCallsMax;
 
     private readonly CallServer _server;
     private readonly IMessageStream<Replies, Calls> _stream;
@@ -137,14 +138,14 @@ internal sealed class ClientSession : IDisposable
         lock (_gate)
         {
             // A client that keeps its limits has no more replies outstanding than this.
-            if (_unsent > 2 * (ClientLimits.CallsMax + ClientLimits.WatchesMax))
+            if (_unsent > 2 * (CallsMax + ClientLimits.WatchesMax))
             {
                 throw new InvalidOperationException("The client sends calls, and does not read their replies.");
             }
 
             bool hasSlot = call.IsWatch
                 ? _watches.Count < ClientLimits.WatchesMax && !_watches.ContainsKey(call.Id)
-                : _calls < ClientLimits.CallsMax;
+                : _calls < CallsMax;
             declines = declines is not "" || (hasSlot && _budget.TryTake(bytes)) ? declines : GrpcService.Busy;
             if (declines is "" && call.IsWatch)
             {

@@ -6,6 +6,7 @@ using CoreEngine.Clients;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Model;
+using CoreEngine.Recipes.Locks;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 using Google.Protobuf;
@@ -63,6 +64,52 @@ public sealed class FailoverTests
             timeout: TimeSpan.FromSeconds(8));
 
         Assert.Equal("x", (await site.Hosts.Group<Notes>(A).AppendAsync("k", "x", NewKey())).Reply);
+    }
+
+    [SimulatedFact]
+    public async Task A_call_does_not_wait_for_a_slot_until_its_key_has_expired()
+    {
+        await using ClientSite site = await StartNotesAsync(1);
+        IGroup<Notes> notes = site.Hosts.Group<Notes>(A);
+        Read unreached = Read.AtLeast((await notes.ClearAsync()).Receipt.Token with { Index = 999 });
+        int doubts = 1;
+        site.Network!.LosesReply = reply =>
+        {
+            // As after a change of leader.
+            if (reply.Command is { } command && doubts-- > 0)
+            {
+                command.Outcome = CommandReply.Types.Outcome.Unknown;
+            }
+
+            return false;
+        };
+        DateTimeOffset start = Ambient.UtcNow;
+
+        var write = notes.AppendAsync("k", "x", IdempotencyKey.Of("id", TimeSpan.FromSeconds(30))).AsTask();
+        var reads = await Task.WhenAll(
+            Enumerable.Range(0, 9 * ClientLimits.CallsMax).Select(_ => notes.FindAsync("k", unreached).AsTask()));
+
+        Assert.Equal((CommandStatus.Unknown, "x"), ((await write).Status, (await notes.FindAsync("k")).Value));
+        Assert.Equal(RefusalCode.QueueFull, reads[^1].Point.Refusal.Code);
+        Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 10, 16);
+    }
+
+    [SimulatedFact]
+    public async Task Locks_and_reads_that_must_not_wait_overtake_calls_that_are_stuck()
+    {
+        await using ClientSite site = await StartAsync(static it => it.AddGroup<Notes>("n").AddLocks(), 1);
+        IGroup<Notes> notes = site.Hosts.Group<Notes>(A);
+        Read unreached = Read.AtLeast((await notes.ClearAsync()).Receipt.Token with { Index = 999 });
+        Task stuck = Task.WhenAll(
+            Enumerable.Range(0, 2 * ClientLimits.CallsMax).Select(_ => notes.FindAsync("k", unreached).AsTask()));
+        DateTimeOffset start = Ambient.UtcNow;
+
+        Assert.True((await notes.FindAsync("k", unreached.Within(TimeSpan.FromMilliseconds(300)).OrLocal())).IsGranted);
+        Assert.True((await notes.FindAsync("k", Read.Local)).IsGranted);
+        await using LockHandle held = await site.Get<LockProvider>(A).CreateLock("job").AcquireAsync();
+
+        Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 0, 1);
+        await stuck;
     }
 
     [SimulatedFact]

@@ -200,10 +200,12 @@ internal sealed class RemoteGroup<TMachine>(
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>A replica that has left or stopped the group is no reason to end, because the client moves.</summary>
+    /// <summary>A replica that has left or stopped the group is no reason to end, because the client moves. Nor is
+    /// a queue that other calls have filled, as in an outage.</summary>
     private static void RequireLive(string name, in Answer answer, Refusal refusal)
     {
-        if (answer.IsOverloaded || refusal.Code is RefusalCode.NotDeployed or RefusalCode.NotSerializable)
+        if (answer.Cause is Attempt.TooManyWatches
+            || refusal.Code is RefusalCode.NotDeployed or RefusalCode.NotSerializable)
         {
             throw new InvalidOperationException(
                 $"The live query '{name}' has ended. {answer.Reply?.Query.Error ?? answer.Cause}");

@@ -67,6 +67,25 @@ public sealed class FailoverTests
     }
 
     [SimulatedFact]
+    public async Task A_live_query_outlasts_an_outage_that_fills_its_clients_queue()
+    {
+        await using ClientSite site = await StartNotesAsync(1);
+        IGroup<Notes> notes = site.Hosts.Group<Notes>(A);
+        await using IAsyncEnumerator<string?> live = notes.WatchFindAsync("k").GetAsyncEnumerator();
+        Assert.True(await live.MoveNextAsync());
+        await site.Hosts.StopAsync(1);
+        Task flood = Task.WhenAll(
+            Enumerable.Range(0, ClientLimits.QueuedCallsMax).Select(_ => notes.FindAsync("k").AsTask()));
+
+        Task<bool> next = live.MoveNextAsync().AsTask();
+        await flood;
+        await site.Hosts.StartAllAsync();
+        _ = await notes.AppendAsync("k", "x", NewKey());
+
+        Assert.Equal((true, "x"), (await next, live.Current));
+    }
+
+    [SimulatedFact]
     public async Task A_call_does_not_wait_for_a_slot_until_its_key_has_expired()
     {
         await using ClientSite site = await StartNotesAsync(1);

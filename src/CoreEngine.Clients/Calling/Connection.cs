@@ -124,8 +124,8 @@ internal sealed class Connection
         }
     }
 
-    /// <param name="isSilent">Calls that may be repeated do not wait for this replica any longer.</param>
-    internal void Retire(string cause, bool isSilent = false)
+    /// <param name="isUnwell">Calls that may be repeated do not wait for this replica any longer.</param>
+    internal void Retire(string cause, bool isUnwell = false)
     {
         lock (_gate)
         {
@@ -137,7 +137,7 @@ internal sealed class Connection
                 attempt.Decline(Cause);
             }
 
-            foreach (Attempt attempt in _sent.Values.Where(it => _isClosed || it.IsWatch || (isSilent && it.MayRepeat)))
+            foreach (Attempt attempt in _sent.Values.Where(it => _isClosed || it.IsWatch || (isUnwell && it.MayRepeat)))
             {
                 _ = _sent.Remove(attempt.Id);
                 _ = attempt.TrySetResult(null);
@@ -301,7 +301,7 @@ internal sealed class Connection
 
         if (isSilent)
         {
-            Retire("it does not answer", isSilent: true);
+            Retire("it does not answer", isUnwell: true);
         }
 
         CloseIfDone();

@@ -166,7 +166,7 @@ internal sealed class ReplicaLink(
         {
             (_current, _lastAddress) = (best, address);
             logger.ClientMoved(best.State!.Replica, best.Address);
-            old?.Retire("the client has moved");
+            old?.Retire("the client has moved", isUnwell: RankOf(old) > RankOf(best));
             _ = Interlocked.Exchange(ref _moved, new(TaskCreationOptions.RunContinuationsAsynchronously))
                 .TrySetResult();
         }

@@ -10,6 +10,7 @@ using CoreEngine.Recipes.Locks;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 using Google.Protobuf;
+using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -64,6 +65,22 @@ public sealed class FailoverTests
             timeout: TimeSpan.FromSeconds(8));
 
         Assert.Equal("x", (await site.Hosts.Group<Notes>(A).AppendAsync("k", "x", NewKey())).Reply);
+    }
+
+    [SimulatedFact]
+    public async Task Calls_that_may_be_repeated_follow_their_client_from_a_replica_without_a_quorum()
+    {
+        await using ClientSite site = await StartAsync(static it => it.AddGroup<Notes>("n").AddDistributedCache());
+        int first = await site.ReplicaOfAsync(A);
+        var others = Replicas().Except([first]).Select(site.MachineOf).ToList();
+        site.MachineOf(first).Cuts.UnionWith(others);
+        others.ForEach(it => it.Cuts.Add(site.MachineOf(first)));
+
+        var write = site.Hosts.Group<Notes>(A).AppendAsync("k", "x", NewKey()).AsTask();
+        await Ambient.Delay(1000);
+
+        Assert.Null(await site.Get<IDistributedCache>(A).GetAsync("k"));
+        Assert.Equal("x", (await write).Reply);
     }
 
     [SimulatedFact]

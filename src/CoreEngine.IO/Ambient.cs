@@ -133,13 +133,14 @@ internal static class Ambient
     internal static void Block(Task task)
     {
         _ = _simulation?.Wait(task, Timeout.InfiniteTimeSpan);
+        PoolRelief.Wait(task);
         task.GetAwaiter().GetResult();
     }
 
     /// <inheritdoc cref="Block(Task)"/>
     internal static T Block<T>(Task<T> task)
     {
-        _ = _simulation?.Wait(task, Timeout.InfiniteTimeSpan);
+        Block((Task)task);
         return task.GetAwaiter().GetResult();
     }
 

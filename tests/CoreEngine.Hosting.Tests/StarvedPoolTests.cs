@@ -1,8 +1,12 @@
 using System;
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Tests.Clients;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.Caching.Distributed;
@@ -39,6 +43,38 @@ public sealed class StarvedPoolTests
             Assert.Matches("take effect", Assert.Throws<TimeoutException>(() => hasty.Remove("a")).Message);
         });
     }
+
+    [Fact]
+    public async Task A_client_replaces_each_thread_that_blocks_in_a_call_and_gives_them_back()
+    {
+        const int Callers = 100;
+        var patient = new CacheOptions { Timeout = TimeSpan.FromMinutes(1) };
+        await using var site = new ClientSite(1, it => it.AddDistributedCache(options: patient));
+        await site.Hosts.StartAllAsync();
+        await site.StartClientAsync(ClientSite.A);
+        IDistributedCache cache = site.Get<IDistributedCache>(ClientSite.A);
+        await cache.SetAsync("k", [7]);
+        await site.Hosts.StopAsync(1);
+        int usual = MinThreads();
+
+        Task<byte[]?[]> reads = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => Task.Run(() => cache.Get("k"))));
+        await UntilAsync(() => MinThreads() == usual + Callers);
+        await site.Hosts.StartAllAsync();
+
+        Assert.All(await reads, static value => Assert.Equal([7], value));
+        Assert.Equal(usual, MinThreads());
+
+        static int MinThreads()
+        {
+            ThreadPool.GetMinThreads(out int workers, out _);
+            return workers;
+        }
+    }
+
+    /// <summary>As in the other test projects, tests that block pool threads must not delay the rest.</summary>
+    [ModuleInitializer]
+    [SuppressMessage("Usage", "CA2255", Justification = "this library is the application of its test host")]
+    internal static void KeepThreads() => ThreadPool.SetMinThreads(16, 1);
 
     private static void Use(IServiceProvider first, IServiceProvider second)
     {

@@ -53,6 +53,7 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
         _telemetry = new("none", () => Link.Current is null ? 0 : 1);
         _caller = new(Link, _telemetry);
         logger.RunsAsClient();
+        PoolRelief.IsNeeded |= !Ambient.IsSimulated;
         _keys = builder.Shared.Find(static it => it.Kind == ServiceKind.Keys) is { } ring ? new(_caller, ring.Name)
             : null;
 

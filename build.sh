@@ -12,6 +12,11 @@
 #   ./build.sh test-long        builds, then runs the tests of category Long, which "test --all" leaves out
 #   ./build.sh test-monitoring  runs only the long tests that use Chromium and Prometheus
 #   ./build.sh test-hosts       runs "bench hosts" across namespaces, for each protocol and transport; needs root
+#   ./build.sh test-kubernetes [rollout] [volume] [resize]
+#                               runs the sample's manifest under a real API server and controllers; needs root
+#   ./build.sh test-systemd     runs the sample's unit in three containers that boot systemd; needs root
+#   ./build.sh test-images [server] [orders]
+#                               builds the container images with buildah, and runs a cluster of each; needs root
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh api-docs         builds a browsable API reference into out/api-docs, with docfx
 #   ./build.sh bench [args]     builds, then runs the load tool
@@ -74,6 +79,8 @@ source "$root/tools/install.sh"
 source "$root/tools/packages.sh"
 # shellcheck source=tools/tests.sh
 source "$root/tools/tests.sh"
+# shellcheck source=tools/deployment.sh
+source "$root/tools/deployment.sh"
 
 # What makes short runs of the compiler shorter: no profiling of its own code, fewer collections, a faster JIT.
 compiler_settings=(DOTNET_TieredPGO=0 DOTNET_GCgen0size=0x8000000 DOTNET_EnableWriteXorExecute=0
@@ -359,6 +366,7 @@ main() {
             build_project bench/CoreEngine.Load
             exec "$root/tests/hosts/run.sh" "$@"
             ;;
+        test-kubernetes | test-systemd | test-images) test_deployment "${command#test-}" "$@" ;;
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             [ "${1:-}" != regions ] || regions "${@:2}"

@@ -25,6 +25,8 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
+      - uses: mamba-org/setup-micromamba@v2 # The stage test-kubernetes installs its servers with it.
+        if: matrix.script == 'long'
       - run: .ci/${{ matrix.script }}
         env: # The checkout belongs to the runner's user, and the container runs as root.
           GIT_CONFIG_COUNT: 1

@@ -140,11 +140,18 @@ internal sealed class Site : IAsyncDisposable
     internal int[] OwedAt(int id, DateTimeOffset time)
     {
         int? own = _places.Last(it => it.Id == id && it.At <= time + Lag && it.Partition is not null).Partition;
+        var earlier = _places.Where(it => it.At < time - Lag).ToList();
+        int? ownEarlier = earlier.FindLast(it => it.Id == id).Partition;
         return Clients.AcknowledgedBefore(
             time - Lag,
             [.. _places.Where(it => it.At <= time + Lag).GroupBy(static it => it.Disk)
                 .Where(it => it.Last().Partition == own && it.All(was => was.Partition == own || was.At < time - Lag))
-                .Select(static it => it.Key)]);
+                .Select(static it => it.Key)
+                .Where(disk => !WasCutOff(disk))]);
+
+        // A partition that ends around that time may still have been there when the backup began.
+        bool WasCutOff(int disk) =>
+            (earlier.FindLast(it => it.Disk == disk).Partition ?? ownEarlier) != ownEarlier && ownEarlier is not null;
     }
 
     /// <param name="mayLose">False if the replicas have handed everything over.</param>

@@ -234,7 +234,7 @@ accept_orders() {
     mkdir -p "$copy"
     cp "$root"/src/samples/Directory.* "$builds/samples"
     cp "$root"/src/samples/Orders/*.{cs,csproj,json} "$copy"
-    build_project src/CoreEngine.Hosting
+    build_project src/CoreEngine.Clients
     for release in 0 1 2 3; do
         [ "$release" = 0 ] || patch -s -p1 -d "$copy" <"$patches/$release.patch"
         compile "$copy" --no-dependencies -p:CoreEngineSource="$root" || stop "release $release does not build"

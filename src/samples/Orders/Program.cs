@@ -1,8 +1,9 @@
+using CoreEngine.Clients;
 using Microsoft.AspNetCore.Authentication;
 using OpenTelemetry;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.Services.AddCoreEngine(builder.Configuration)
+builder.Services.AddCoreEngine(builder.Configuration).AllowClients()
     .AddGroup<Orders>("orders").AddLeaderService<Shipper>("orders");
 builder.Services.AddAuthorization();
 builder.Services.AddAuthentication().AddScheme<AuthenticationSchemeOptions, AdminLogin>("Basic", null);
@@ -31,14 +32,19 @@ app.MapPut("/orders/{id}", async (string id, OrderRequest order, CancellationTok
     };
 });
 app.MapGet("/orders", async (CancellationToken aborted) => (await orders.AllAsync(aborted)).ToHttpResult());
-app.MapGet("/status", () => orders.Group.Status);
-app.MapGet("/voters", () =>
-    orders.Group.Members.Members.Where(it => it.Kind == MemberKind.Voter).Select(it => it.Replica).Order());
 app.MapCoreEngineHealthChecks();
 
-var admin = app.MapGroup("/admin").RequireAuthorization(policy => policy.RequireUserName("admin"));
-admin.MapGet("/backup", (Engine engine) => Results.Stream(async body => await engine.BackupAsync(body)));
-admin.MapCoreEngineDashboard("/dashboard");
-admin.MapCoreEngineAdmin("/engine");
+// These need a replica's own state, so a client answers 404.
+if (!"none".Equals(app.Configuration["CoreEngine:Replica"], StringComparison.OrdinalIgnoreCase))
+{
+    app.MapGet("/status", () => orders.Group.Status);
+    app.MapGet("/voters", () =>
+        orders.Group.Members.Members.Where(it => it.Kind == MemberKind.Voter).Select(it => it.Replica).Order());
+
+    var admin = app.MapGroup("/admin").RequireAuthorization(policy => policy.RequireUserName("admin"));
+    admin.MapGet("/backup", (Engine engine) => Results.Stream(async body => await engine.BackupAsync(body)));
+    admin.MapCoreEngineDashboard("/dashboard");
+    admin.MapCoreEngineAdmin("/engine");
+}
 
 await app.RunAsync();

@@ -8,6 +8,7 @@ data:
   CoreEngine__Cluster: "orders"
   CoreEngine__Replicas: "3"
   CoreEngine__Address: "orders-{n}.orders-peers:7101"
+  CoreEngine__ClientAddress: "orders-{n}.orders-peers:7102" # For clients.yaml. Without it, the port stays closed.
   CoreEngine__Directory: "/data/orders"
   CoreEngine__Backups__Directory: "/backups/orders"
   CoreEngine__TransportSecurity__CertificateFile: "/tls/replica-{id}.pem"
@@ -21,7 +22,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true # Replicas must find each other before they are ready.
   selector: { app: orders }
-  ports: [{ name: peer, port: 7101 }]
+  ports: [{ name: peer, port: 7101 }, { name: client, port: 7102 }]
 ---
 apiVersion: v1
 kind: Service

@@ -32,9 +32,10 @@
 #   ./build.sh operator [--real] [MINUTES [SEED]]
 #                               wipes, resizes, recovers and restores hosts on virtual time, in steps drawn from seeds;
 #                               --real: in real time, and servers too
-#   ./build.sh acceptance [orders] [kubernetes] [systemd] [machines]
+#   ./build.sh acceptance [orders] [kubernetes] [systemd] [clients] [machines]
 #                               orders: takes the sample through releases, rollbacks, crashes and a restore; needs root
 #                               kubernetes, systemd: wipes and resizes it with that recipe's settings; need root
+#                               clients: scales it to 12 clients and back while its replicas restart; needs root
 #                               machines: grows, repairs, shrinks and restores a service with every kind of state
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
 #                               runs the tests that need PostgreSQL or MariaDB, then an outbox under faults
@@ -243,12 +244,12 @@ accept_orders() {
     run_nemesis acceptance "$builds"
 }
 
-# Runs the sample with the settings of a file in its deploy folder.
+# Runs a scenario on the sample, with the settings at a path in its folder.
 accept_recipe() {
     local sample=$root/src/samples/Orders
     want_nemesis_tools
     build_project "$sample"
-    run_nemesis recipe "$sample/deploy/$1" "$sample/bin/$configuration/$framework/Orders"
+    run_nemesis "$1" "$sample/$2" "$sample/bin/$configuration/$framework/Orders"
 }
 
 # Builds the service in tests/acceptance from the packages, under out/acceptance-machines.
@@ -266,14 +267,15 @@ accept_machines() {
 
 acceptance() {
     local scenario
-    [ $# != 0 ] || set -- orders kubernetes systemd machines
+    [ $# != 0 ] || set -- orders kubernetes systemd clients machines
     for scenario in "$@"; do
         case $scenario in
             orders) (accept_orders) ;;
-            kubernetes) (accept_recipe kubernetes.yaml) ;;
-            systemd) (accept_recipe orders.service) ;;
+            kubernetes) (accept_recipe recipe deploy/kubernetes.yaml) ;;
+            systemd) (accept_recipe recipe deploy/orders.service) ;;
+            clients) (accept_recipe clients deploy) ;;
             machines) (accept_machines) ;;
-            *) stop "unknown scenario \"$scenario\"; one of: orders kubernetes systemd machines" ;;
+            *) stop "unknown scenario \"$scenario\"; one of: orders kubernetes systemd clients machines" ;;
         esac
     done
 }

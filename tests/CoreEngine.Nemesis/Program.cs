@@ -41,6 +41,11 @@ internal static class Program
             return await ReportAsync(RecipeRun.RunAsync(recipe, program, Say));
         }
 
+        if (arguments is ["clients", string deploy, string sample])
+        {
+            return await ReportAsync(ClientsRun.RunAsync(deploy, sample, Say));
+        }
+
         if (arguments is ["machines", string service, string tool])
         {
             return await ReportAsync(MachinesRun.RunAsync(service, tool, Say));

@@ -59,11 +59,11 @@ internal sealed class Recipe
         SecretVolume = Find(text, "^EnvironmentFile=-(.*)/"),
     };
 
-    private static Dictionary<string, string> Pairs(string text, string pattern) =>
+    internal static Dictionary<string, string> Pairs(string text, string pattern) =>
         Regex.Matches(text, pattern, RegexOptions.Multiline)
             .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
 
-    private static string Find(string text, string pattern) =>
+    internal static string Find(string text, string pattern) =>
         Regex.Match(text, pattern, RegexOptions.Multiline) is { Success: true } match
             ? match.Groups[1].Value
             : throw new ClusterException($"the recipe has no line that matches {pattern}");

@@ -32,7 +32,7 @@ internal sealed class RecipeCluster : NamespacedCluster
         _ = ChildProcess.Run(ToolProcess.Command(["certificates", .. options, "--out", Secrets])).RequireSuccess();
     }
 
-    private string Secrets => Scratch.Sub("certificates");
+    internal string Secrets => Scratch.Sub("certificates");
 
     /// <summary>Edits the recipe. A replica reads it at its next start.</summary>
     internal void SetReplicas(int count) => _recipe.Settings["Replicas"] = $"{count}";

@@ -44,7 +44,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
 
     internal async Task StopAsync(uint replica)
     {
-        _ = NativeMethods.Kill(_running[replica].Id, SignalTerminate);
+        Signal(replica, SignalTerminate);
         int code = await _running[replica].WaitAsync().WaitAsync(TimeSpan.FromMinutes(1));
         if (code != 0)
         {
@@ -52,6 +52,14 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
         }
 
         Kill(replica);
+    }
+
+    internal void Signal(uint replica, int signal)
+    {
+        if (NativeMethods.Kill(_running[replica].Id, signal) != 0)
+        {
+            throw new ClusterException($"replica {replica} cannot be sent signal {signal}{Logs}");
+        }
     }
 
     internal void Wipe(uint replica) => Directory.Delete(Disk(replica), recursive: true);

@@ -22,6 +22,10 @@ internal sealed class ClientsRun(
 {
     private const int Connections = 200;
     private const int FrozenQueries = 64;
+    private const long MiB = 1024 * 1024;
+
+    /// <summary>What a replica may hold for one client. Its sockets hold a little more.</summary>
+    private const long HeldBytesMax = 32 * MiB;
 
     private static readonly uint[] Three = [1, 2, 3];
 
@@ -30,6 +34,9 @@ internal sealed class ClientsRun(
 
     private readonly AcceptanceRun _checks = new(replicas, load, say);
     private readonly AcceptanceRun _clientChecks = new(clients, load, say);
+    private readonly int _port =
+        int.Parse(recipe.Settings["ClientAddress"].Split(':')[^1], CultureInfo.InvariantCulture);
+
     private int _count;
 
     /// <param name="deploy">The folder with the two manifests.</param>
@@ -50,7 +57,9 @@ internal sealed class ClientsRun(
         Array.ForEach(Three, replica => replicas.Start(replica));
         replicas.Publish(Three);
         clients.InService = Three;
-        await using var load = new OrdersLoad(clients, []) { Pause = TimeSpan.FromMilliseconds(25) };
+
+        // The checks read all orders through clients, which get at most 4 MiB, or about 40,000 orders.
+        await using var load = new OrdersLoad(clients, []) { Pause = TimeSpan.FromMilliseconds(60) };
         return await new ClientsRun(recipe, replicas, clients, load, say).RunAsync();
     }
 
@@ -70,6 +79,7 @@ internal sealed class ClientsRun(
 
         await ConnectAllAtOnceAsync();
         await FreezeAsync(ClientPods.Machines[0]);
+        await LeaveUnreadAsync();
         foreach (uint replica in Three)
         {
             await Task.WhenAll(ScaleAsync(int.Max(_count - 4, 1)), RestartAsync(replica, isKilled: true));
@@ -82,7 +92,7 @@ internal sealed class ClientsRun(
         Require(load.Balancer.Failures.IsEmpty, $"requests failed:\n{Failures()}");
         Require(!Directory.Exists(clients.Unmounted), "a client wrote to a replica's volume");
         return $"no request failed, and each of {load.Acknowledged.Count} orders is there once; {Connections} "
-            + "connections and a frozen client caused no election";
+            + "connections and a frozen client caused no election; unread results took bounded memory";
     }
 
     /// <summary>As a Service does, it sends to a pod once that is ready, and drains it before it stops.</summary>
@@ -150,10 +160,9 @@ internal sealed class ClientsRun(
     {
         string terms = await ReadTermsAsync();
         uint leader = await _checks.FindLeaderAsync();
-        int port = int.Parse(recipe.Settings["ClientAddress"].Split(':')[^1], CultureInfo.InvariantCulture);
         long start = Stopwatch.GetTimestamp();
         using var burst = new ConnectionBurst(replicas.Network, replicas.Secrets);
-        await burst.OpenAsync(leader, port, Connections);
+        await burst.OpenAsync(leader, _port, Connections);
         double seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         await CheckAsync($"{Connections} connections to leader {leader} within {seconds:F1} s");
         await RequireTermsAsync(terms);
@@ -179,6 +188,32 @@ internal sealed class ClientsRun(
         await Task.WhenAll(queries);
         clients.InService = all;
         await CheckAsync($"SIGTERM of that replica, which took {stopTime.TotalSeconds:F1} s, and SIGCONT");
+    }
+
+    /// <summary>What the stream delivers in the end is what the replica has held for it.</summary>
+    private async Task LeaveUnreadAsync()
+    {
+        uint leader = await _checks.FindLeaderAsync();
+        uint replica = Three.First(it => it != leader);
+        long requested = UnreadQueries.Count * (await _checks.GetAsync(replica, "/orders")).LongLength;
+        Require(requested > 4 * HeldBytesMax, $"results of {requested} bytes are too small to show a bound");
+        (long before, long growth, long held) = (replicas.ResidentBytes(replica), 0, 0);
+        using var connection = new ConnectionBurst(replicas.Network, replicas.Secrets);
+        await connection.SendAsync(replica, _port, UnreadQueries.Message(), async replies =>
+        {
+            // This query waits behind the others, once they have arrived.
+            await Task.Delay(TimeSpan.FromSeconds(2));
+            _ = await _checks.GetAsync(replica, "/orders");
+            growth = replicas.ResidentBytes(replica) - before;
+            held = await UnreadQueries.ReadRepliesAsync(replies);
+        });
+        string step = $"unread results of {requested / MiB} MiB, for which replica {replica} held {held / MiB} MiB "
+            + $"and grew by {growth / MiB} MiB";
+        Require(held is > HeldBytesMax / 2 and < HeldBytesMax * 3 / 2, step);
+
+        // The queries also leave garbage.
+        Require(growth < 8 * HeldBytesMax, step);
+        await CheckAsync(step);
     }
 
     private async Task CheckAsync(string step)

@@ -53,7 +53,7 @@ internal sealed class ConnectionBurst : IDisposable
             await Task.WhenAll(_sockets.Select(socket => socket.ConnectAsync(address))).WaitAsync(Patience);
 
             // Each stream stays open until all are served, so only a failed one ends earlier.
-            Task[] streams = [.. _sockets.Select(socket => Task.Run(() => OpenAsync(socket)))];
+            Task[] streams = [.. _sockets.Select(socket => Task.Run(() => UseAsync(socket, [], HoldAsync)))];
             await await Task.WhenAny(streams).WaitAsync(Patience);
             await Task.WhenAll(streams);
         }
@@ -63,7 +63,15 @@ internal sealed class ConnectionBurst : IDisposable
         }
     }
 
-    private async Task OpenAsync(Socket socket)
+    /// <summary>Opens one stream, sends a gRPC message on it, and leaves the replies to the caller.</summary>
+    internal async Task SendAsync(uint replica, int port, byte[] message, Func<Stream, Task> read)
+    {
+        _sockets.Add(_network.OpenSocket());
+        await _sockets[^1].ConnectAsync(new IPEndPoint(_network.AddressOf(replica), port)).WaitAsync(Patience);
+        await UseAsync(_sockets[^1], message, read).WaitAsync(Patience);
+    }
+
+    private async Task UseAsync(Socket socket, byte[] message, Func<Stream, Task> read)
     {
         using var handler = new SocketsHttpHandler
         {
@@ -76,10 +84,14 @@ internal sealed class ConnectionBurst : IDisposable
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new NoCalls { Headers = { ContentType = new("application/grpc") } },
+            Content = new OpenBody(message) { Headers = { ContentType = new("application/grpc") } },
         };
         using HttpResponseMessage response = await http.SendAsync(request, CancellationToken.None);
-        Stream replies = await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync();
+        await read(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync());
+    }
+
+    private async Task HoldAsync(Stream replies)
+    {
         await replies.ReadExactlyAsync(new byte[1]);
         if (Interlocked.Increment(ref _served) == _sockets.Count)
         {
@@ -90,7 +102,7 @@ internal sealed class ConnectionBurst : IDisposable
     }
 
     /// <summary>A request body that stays open.</summary>
-    private sealed class NoCalls : HttpContent
+    private sealed class OpenBody(byte[] message) : HttpContent
     {
         protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
             SerializeToStreamAsync(stream, context, CancellationToken.None);
@@ -98,6 +110,7 @@ internal sealed class ConnectionBurst : IDisposable
         protected override async Task SerializeToStreamAsync(
             Stream stream, TransportContext? context, CancellationToken cancellationToken)
         {
+            await stream.WriteAsync(message, cancellationToken);
             await stream.FlushAsync(cancellationToken);
             await Task.Delay(Timeout.Infinite, cancellationToken);
         }

@@ -62,6 +62,12 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
         }
     }
 
+    internal long ResidentBytes(uint replica)
+    {
+        _running[replica].Process.Refresh();
+        return _running[replica].Process.WorkingSet64;
+    }
+
     internal void Wipe(uint replica) => Directory.Delete(Disk(replica), recursive: true);
 
     internal void RequireRunning()

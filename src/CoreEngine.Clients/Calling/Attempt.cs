@@ -1,3 +1,4 @@
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
@@ -7,9 +8,11 @@ namespace CoreEngine.Clients.Calling;
 /// <summary>One call on one connection. Its result is null if it was sent and got no reply.</summary>
 /// <param name="mayRepeat">Running it twice does no harm.</param>
 internal sealed class Attempt(Call call, int bytes, bool mayRepeat)
-    : TaskCompletionSource<Reply?>(TaskCreationOptions.RunContinuationsAsynchronously)
+    : TaskCompletionSource<Reply?>(TaskCreationOptions.RunContinuationsAsynchronously), IThreadPoolWorkItem
 {
     internal const string TooManyWatches = "this client has too many live queries and queued locks";
+
+    private Reply? _reply;
 
     /// <summary>0 until it is sent.</summary>
     internal ulong Id { get; set; }
@@ -39,6 +42,17 @@ internal sealed class Attempt(Call call, int bytes, bool mayRepeat)
 
         return Task.IsCompleted;
     }
+
+    /// <summary>Resumes the caller through the pool's shared queue. The next send waits there too, so it comes after
+    /// all callers of one batch, and takes their next calls together.</summary>
+    /// <param name="isAlone">The batch has no other reply, so the caller resumes at once.</param>
+    internal void Complete(Reply reply, bool isAlone)
+    {
+        _reply = reply;
+        _ = isAlone ? TrySetResult(reply) : ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: Ambient.IsSimulated);
+    }
+
+    void IThreadPoolWorkItem.Execute() => TrySetResult(_reply);
 
     internal Call TakeCall()
     {

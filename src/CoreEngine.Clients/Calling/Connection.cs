@@ -246,7 +246,7 @@ internal sealed class Connection
                 {
                     _watches -= attempt.IsWatch ? 1 : 0;
                     LaneOf(attempt)?.Return(attempt);
-                    _ = attempt.TrySetResult(reply);
+                    attempt.Complete(reply, isAlone: batch.Replies_.Count == 1);
                 }
             }
 

@@ -105,18 +105,25 @@ internal sealed class ClientSession : IDisposable
         _ = _server.Condition.RenewAsync();
         bool isLate = batch.ClockMs < now - ClientLimits.CallAgeMax.TotalMilliseconds;
         string cause = _refusal ?? (isLate ? "the call has arrived too late" : _server.Condition.State.Declines);
+        ReadBatch? reads = null;
         foreach (Call call in batch.Calls_)
         {
             if (call.HasCancel)
             {
                 Cancel(call.Id);
             }
+            else if (call.Cache?.Operation == CacheRequest.Types.Operation.Get)
+            {
+                reads ??= new(call.Service, _sender);
+                Start(call, cause, reads.Service == call.Service ? reads.Join() : null);
+            }
             else
             {
-                Start(call, cause);
+                Start(call, cause, null);
             }
         }
 
+        reads?.Leave();
         if (batch.Calls_.Count == 0)
         {
             Flush();
@@ -131,7 +138,7 @@ internal sealed class ClientSession : IDisposable
         }
     }
 
-    private void Start(Call call, string declines)
+    private void Start(Call call, string declines, ReadBatch? reads)
     {
         int bytes = call.CalculateSize() + ClientLimits.CallOverheadBytes;
         CancellationTokenSource? watch = null;
@@ -157,14 +164,15 @@ internal sealed class ClientSession : IDisposable
 
         if (declines is "")
         {
-            _ = RunAsync(call, bytes, watch);
+            _ = RunAsync(call, bytes, watch, reads);
             return;
         }
 
         Enqueue(call, _server.Decline(call, declines));
+        reads?.Leave();
     }
 
-    private async Task RunAsync(Call call, int bytes, CancellationTokenSource? watch)
+    private async Task RunAsync(Call call, int bytes, CancellationTokenSource? watch, ReadBatch? reads)
     {
         Reply reply = await _server.RunAsync(call, _budget, watch?.Token ?? _end).ConfigureAwait(false);
         lock (_gate)
@@ -175,16 +183,17 @@ internal sealed class ClientSession : IDisposable
         }
 
         _budget.Return(bytes);
-        Enqueue(call, reply);
+        Enqueue(call, reply, waits: reads is not null);
+        reads?.Leave();
     }
 
-    private void Enqueue(Call call, Reply reply)
+    private void Enqueue(Call call, Reply reply, bool waits = false)
     {
         int bytes = reply.CalculateSize();
         if (_budget.TryTake(bytes, isForced: bytes <= SmallReplyBytes || call.Command is not null))
         {
             _ = Interlocked.Increment(ref _unsent);
-            _sender.Add(reply, bytes);
+            _sender.Add(reply, bytes, waits);
         }
         else if (!reply.HasDeclined)
         {
@@ -221,5 +230,29 @@ internal sealed class ClientSession : IDisposable
         Volatile.Write(ref _sendingSinceMs, long.MaxValue);
         _ = Interlocked.Add(ref _unsent, -replies.Count);
         _budget.Return(bytes);
+    }
+
+    /// <summary>Reads of one cache that came together. They share a read of the group but resume one by one, so each
+    /// few replies would otherwise take a send of their own.</summary>
+    private sealed class ReadBatch(string service, BatchSender<Reply> sender)
+    {
+        /// <summary>The reads without a reply, and the loop that starts them.</summary>
+        private int _open = 1;
+
+        internal string Service => service;
+
+        internal ReadBatch Join()
+        {
+            _ = Interlocked.Increment(ref _open);
+            return this;
+        }
+
+        internal void Leave()
+        {
+            if (Interlocked.Decrement(ref _open) == 0)
+            {
+                sender.Flush();
+            }
+        }
     }
 }

@@ -17,12 +17,16 @@ internal sealed class BatchSender<T>(Func<List<T>, long, Task> send) : IThreadPo
     private bool _isWanted;
     private bool _isRunning;
 
-    internal void Add(T item, int bytes)
+    /// <param name="waits">It starts no send, because the owner will add another item or flush.</param>
+    internal void Add(T item, int bytes, bool waits = false)
     {
         lock (_gate)
         {
             _items.Enqueue((item, bytes));
-            Flush();
+            if (!waits)
+            {
+                Flush();
+            }
         }
     }
 
@@ -56,13 +60,14 @@ internal sealed class BatchSender<T>(Func<List<T>, long, Task> send) : IThreadPo
         lock (_gate)
         {
             _batch.Clear();
-            for (bytes = 0; bytes < ClientLimits.BatchBytes && _items.TryDequeue(out (T Item, int Bytes) next);)
+            bytes = 0;
+            while (_isWanted && bytes < ClientLimits.BatchBytes && _items.TryDequeue(out (T Item, int Bytes) next))
             {
                 _batch.Add(next.Item);
                 bytes += next.Bytes;
             }
 
-            (_isRunning, _isWanted) = (_isWanted, _items.Count > 0);
+            (_isRunning, _isWanted) = (_isWanted, _isWanted && _items.Count > 0);
             return _isRunning;
         }
     }

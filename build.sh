@@ -372,7 +372,10 @@ main() {
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             [ "${1:-}" != regions ] || regions "${@:2}"
-            [[ ! ${1:-} =~ ^(cache|cost|farm|redis)$ ]] || want "Redis cannot be measured" redis-server:redis-server
+            [[ ! ${1:-} =~ ^(cache|clients|cost|farm|redis)$ ]] \
+                || want "Redis cannot be measured" redis-server:redis-server
+            # It starts a client with the packages' precompiled assemblies.
+            [ "${1:-}" != clients ] || pack >/dev/null
             [ "${1:-}" != cost ] || RUNLEVEL=1 want "etcd cannot be measured" etcd:etcd-server
             [ "${1:-}" != growth ] || want "traffic cannot be counted" ss:iproute2
             [ "${1:-}" != http ] || want "the web services cannot be loaded" wrk:wrk

@@ -27,6 +27,7 @@ internal static class Program
         root.Subcommands.Add(HostsCommand.Create());
         root.Subcommands.Add(Features.LocksCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());
+        root.Subcommands.Add(Clients.ClientsCommand.Create());
         foreach (Command feature in FeatureCommands.Create())
         {
             root.Subcommands.Add(feature);
@@ -35,6 +36,7 @@ internal static class Program
         root.Subcommands.Add(ReplicaCommandLine.Create());
         root.Subcommands.Add(Features.PauseReplica.Create());
         root.Subcommands.Add(Features.GrowthReplica.Create());
+        root.Subcommands.Add(Clients.Instance.Create());
         root.Subcommands.Add(DotNextNode.Create());
 
         // A cancelled run still closes its replicas and removes its directories.

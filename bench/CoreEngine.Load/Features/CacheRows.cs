@@ -24,7 +24,7 @@ internal static class CacheRows
     private const int Replicas = 3;
 
     /// <summary>On two busy cores, the JIT needs about 20 seconds to optimize both sides.</summary>
-    private const int WarmUpRounds = 14;
+    internal const int WarmUpRounds = 14;
     private const double RoundSeconds = 0.5;
     private const double ReadTarget = 5;
     private const double WriteTarget = 1;
@@ -62,11 +62,7 @@ internal static class CacheRows
         var sides = new Dictionary<string, IDistributedCache[]> { ["CoreEngine"] = replicas, ["Redis"] = [redis] };
         foreach ((string name, IDistributedCache[] caches) in sides)
         {
-            foreach (string[] keys in Keys.Chunk((int)run.Size))
-            {
-                await Task.WhenAll(keys.Select(key => caches[0].SetAsync(key, Value, Expiration, run.Stop)));
-            }
-
+            await FillAsync(caches[0], (int)run.Size, run.Stop);
             runner.Add($"{name} reads", () => MeasureAsync(caches, (int)run.Size, isWrite: false));
             runner.Add($"{name} writes", () => MeasureAsync(caches, (int)run.Size, isWrite: true));
         }
@@ -87,7 +83,15 @@ internal static class CacheRows
         }
     }
 
-    private static Task<Throughput> MeasureAsync(IDistributedCache[] caches, int callers, bool isWrite)
+    internal static async Task FillAsync(IDistributedCache cache, int callers, CancellationToken stop)
+    {
+        foreach (string[] keys in Keys.Chunk(callers))
+        {
+            await Task.WhenAll(keys.Select(key => cache.SetAsync(key, Value, Expiration, stop)));
+        }
+    }
+
+    internal static Task<Throughput> MeasureAsync(IDistributedCache[] caches, int callers, bool isWrite)
     {
         int started = 0;
         return Throughput.OfAsync(() => OverheadRows.RoundAsync(

@@ -168,7 +168,7 @@ internal static class HttpRows
         return addresses;
     }
 
-    private static async Task<bool> IsReadyAsync(FeatureRun run, HttpClient http, IPEndPoint server)
+    internal static async Task<bool> IsReadyAsync(BenchRun run, HttpClient http, IPEndPoint server)
     {
         try
         {

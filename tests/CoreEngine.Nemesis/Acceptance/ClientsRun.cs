@@ -162,9 +162,9 @@ internal sealed class ClientsRun(
         uint leader = await _checks.FindLeaderAsync();
         long start = Stopwatch.GetTimestamp();
         using var burst = new ConnectionBurst(replicas.Network, replicas.Secrets);
-        await burst.OpenAsync(leader, _port, Connections);
+        int repeats = await burst.OpenAsync(leader, _port, Connections);
         double seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
-        await CheckAsync($"{Connections} connections to leader {leader} within {seconds:F1} s");
+        await CheckAsync($"{Connections} connections to leader {leader} within {seconds:F1} s, {repeats} repeated");
         await RequireTermsAsync(terms);
     }
 

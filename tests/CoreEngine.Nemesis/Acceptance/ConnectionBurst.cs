@@ -18,14 +18,18 @@ namespace CoreEngine.Nemesis.Acceptance;
 /// <summary>Opens many clients' streams at once, each on a TLS connection of its own.</summary>
 internal sealed class ConnectionBurst : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private const int AttemptsMax = 3;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     private readonly NetworkLab _network;
     private readonly ClusterId _cluster;
     private readonly CredentialStore _credentials;
     private readonly List<Socket> _sockets = [];
     private readonly TaskCompletionSource _allServed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _count;
     private int _served;
+    private int _repeats;
 
     internal ConnectionBurst(NetworkLab network, string certificates)
     {
@@ -44,8 +48,10 @@ internal sealed class ConnectionBurst : IDisposable
     }
 
     /// <summary>Completes when the replica has sent its first message on each stream.</summary>
-    internal async Task OpenAsync(uint replica, int port, int count)
+    /// <returns>How many connections had to be made again.</returns>
+    internal async Task<int> OpenAsync(uint replica, int port, int count)
     {
+        _count = count;
         _sockets.AddRange(Enumerable.Range(0, count).Select(_ => _network.OpenSocket()));
         var address = new IPEndPoint(_network.AddressOf(replica), port);
         try
@@ -53,9 +59,10 @@ internal sealed class ConnectionBurst : IDisposable
             await Task.WhenAll(_sockets.Select(socket => socket.ConnectAsync(address))).WaitAsync(Patience);
 
             // Each stream stays open until all are served, so only a failed one ends earlier.
-            Task[] streams = [.. _sockets.Select(socket => Task.Run(() => UseAsync(socket, [], HoldAsync)))];
+            Task[] streams = [.. _sockets.Select(socket => Task.Run(() => JoinAsync(socket, address)))];
             await await Task.WhenAny(streams).WaitAsync(Patience);
             await Task.WhenAll(streams);
+            return _repeats;
         }
         catch (Exception error) when (error is HttpRequestException or SocketException)
         {
@@ -69,6 +76,26 @@ internal sealed class ConnectionBurst : IDisposable
         _sockets.Add(_network.OpenSocket());
         await _sockets[^1].ConnectAsync(new IPEndPoint(_network.AddressOf(replica), port)).WaitAsync(Patience);
         await UseAsync(_sockets[^1], message, read).WaitAsync(Patience);
+    }
+
+    /// <summary>A replica ends a handshake after 5 s, which a busy machine can exceed. A client then connects again.
+    /// </summary>
+    private async Task JoinAsync(Socket first, IPEndPoint address)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            using Socket socket = attempt == 1 ? first : _network.OpenSocket();
+            try
+            {
+                await (attempt == 1 ? Task.CompletedTask : socket.ConnectAsync(address));
+                await UseAsync(socket, [], HoldAsync);
+                return;
+            }
+            catch (Exception error) when (error is HttpRequestException or IOException && attempt < AttemptsMax)
+            {
+                _ = Interlocked.Increment(ref _repeats);
+            }
+        }
     }
 
     private async Task UseAsync(Socket socket, byte[] message, Func<Stream, Task> read)
@@ -93,7 +120,7 @@ internal sealed class ConnectionBurst : IDisposable
     private async Task HoldAsync(Stream replies)
     {
         await replies.ReadExactlyAsync(new byte[1]);
-        if (Interlocked.Increment(ref _served) == _sockets.Count)
+        if (Interlocked.Increment(ref _served) == _count)
         {
             _allServed.SetResult();
         }

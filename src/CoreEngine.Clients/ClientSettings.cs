@@ -22,6 +22,9 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
     private const string NeedsTls = "is required because ClientAddress is not a loopback address, even with "
         + "TrustedNetwork; set CertificateFile, KeyFile and TrustFile";
 
+    private const string NeedsOwnFiles = "names the replicas' files, but a client has no ID; set CertificateFile and "
+        + "KeyFile to a client's, which 'coreengine certificates --client' issues";
+
     /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">Lists the mistakes.</exception>
     internal static ClientSettings Read(SettingsBinder binder, CoreEngineBuilder builder, string hostName)
     {
@@ -41,7 +44,10 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
         string[] conflicts =
             [.. FindReplica(binder, section, options with { Peers = peers }, hostName), .. FindReplicaOnly(builder)];
         binder.Require(conflicts is [], section, "Replica", $"is 'none', but {string.Join("; and ", conflicts)}");
-        TransportSecurity? tls = reader.FindFiles(options.TransportSecurity);
+        bool hasReplicaFiles = options.TransportSecurity is { } files
+            && $"{files.CertificateFile}{files.KeyFile}" is var paths && ClusterLayout.Expand(paths, 1) != paths;
+        binder.Require(!hasReplicaFiles, section, "TransportSecurity", NeedsOwnFiles);
+        TransportSecurity? tls = hasReplicaFiles ? null : reader.FindFiles(options.TransportSecurity);
         binder.Require(
             tls is null or { ReloadEvery.TotalSeconds: >= 0.1 and <= 86_400 },
             section,

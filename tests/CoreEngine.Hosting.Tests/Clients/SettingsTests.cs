@@ -35,6 +35,7 @@ public sealed class SettingsTests
     [InlineData("none", "ClientAddress", "", "ClientAddress is required on a client")]
     [InlineData("none", "ClientAddress", "0.0.0.0:7102", "where to reach the replicas")]
     [InlineData("none", "ClientAddress", "node{id}.invalid:7102", "TransportSecurity is required")]
+    [InlineData("none", "TransportSecurity:CertificateFile", "replica-{id}.pem", "certificates --client")]
     [InlineData("none", "Cluster", "", "Cluster is required")]
     [InlineData("none", "ClientAdress", "x", "did you mean ClientAddress")]
     [InlineData("1", "ClientAddress", "0.0.0.0:7102", "even with TrustedNetwork")]

@@ -27,7 +27,7 @@ internal sealed class Connection
 
     private readonly IClientStream _stream;
     private readonly string _cluster;
-    private readonly BatchSender<Call> _sender;
+    private readonly BatchSender<(Call Call, long QueuedMs)> _sender;
     private readonly ITimer _timer;
     private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _retired = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -119,7 +119,7 @@ internal sealed class Connection
             }
             else if (attempt.IsWatch && _sent.ContainsKey(attempt.Id))
             {
-                _sender.Add(new() { Id = attempt.Id, Cancel = true }, 0);
+                _sender.Add((new() { Id = attempt.Id, Cancel = true }, Ambient.TickCount), 0);
             }
         }
     }
@@ -198,16 +198,20 @@ internal sealed class Connection
         _sent.Add(attempt.Id, attempt);
         _watches += attempt.IsWatch ? 1 : 0;
         LaneOf(attempt)?.Take(attempt);
-        _sender.Add(attempt.TakeCall(), attempt.Bytes);
+        _sender.Add((attempt.TakeCall(), Ambient.TickCount), attempt.Bytes);
     }
 
-    private async Task SendAsync(List<Call> calls, long bytes)
+    /// <summary>A batch is as old as its first call, which a starved pool or a full socket may have held up.</summary>
+    private async Task SendAsync(List<(Call Call, long QueuedMs)> calls, long bytes)
     {
         Volatile.Write(ref _idleTicks, 0);
         try
         {
-            var batch =
-                new Calls { Calls_ = { calls }, ClockMs = Ambient.TickCount + Volatile.Read(ref _clockOffsetMs) };
+            var batch = new Calls
+            {
+                Calls_ = { calls.ConvertAll(static it => it.Call) },
+                ClockMs = (calls is [] ? Ambient.TickCount : calls[0].QueuedMs) + Volatile.Read(ref _clockOffsetMs),
+            };
             await _stream.SendAsync(batch).ConfigureAwait(false);
         }
         catch (Exception error)

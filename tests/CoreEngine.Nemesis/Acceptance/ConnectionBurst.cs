@@ -93,6 +93,7 @@ internal sealed class ConnectionBurst : IDisposable
             }
             catch (Exception error) when (error is HttpRequestException or IOException && attempt < AttemptsMax)
             {
+                // The drop surfaces as either type. It is counted and printed, and the last attempt throws.
                 _ = Interlocked.Increment(ref _repeats);
             }
         }

@@ -57,8 +57,7 @@ internal readonly struct VersionList : IReadOnlyList<KeyVersion>
 /// <summary>Versions in a ring whose length is a power of two.</summary>
 internal sealed class VersionQueue
 {
-    /// <summary>With its digest, a version can be collected without reading its value.</summary>
-    private (KeyVersion Version, ulong Digest)[] _ring = [];
+    private KeyVersion[] _ring = [];
     private int _first;
 
     internal StoreKey Key { get; set; }
@@ -68,26 +67,35 @@ internal sealed class VersionQueue
     /// <summary>Describes the last version, so that the next write need not load it.</summary>
     internal (ulong Timestamp, int? Length) Newest { get; private set; }
 
-    internal KeyVersion this[int index] => _ring[(_first + index) & (_ring.Length - 1)].Version;
+    /// <summary>How many of the oldest versions are in the <see cref="CollectionOrder"/>.</summary>
+    internal byte Ordered { get; set; }
+
+    /// <summary>It has had many old versions. A new one then enters the order only once it is the oldest.</summary>
+    internal bool IsLong { get; set; }
+
+    /// <summary>Reads from this timestamp on do not need the oldest version.</summary>
+    internal ulong CollectableAt => this[this[0].Value is null ? 0 : 1].Timestamp;
+
+    internal KeyVersion this[int index] => _ring[(_first + index) & (_ring.Length - 1)];
 
     internal VersionQueue Copy() => new() { _ring = ToRing(Count), Key = Key, Count = Count, Newest = Newest };
 
     internal void Clear() => (_ring, _first, Count) = ([], 0, 0);
 
-    internal void Enqueue(KeyVersion version, ulong digest)
+    internal void Enqueue(KeyVersion version)
     {
         if (Count == _ring.Length)
         {
             (_ring, _first) = (ToRing(Count + 1), 0);
         }
 
-        _ring[(_first + Count++) & (_ring.Length - 1)] = (version, digest);
+        _ring[(_first + Count++) & (_ring.Length - 1)] = version;
         Newest = (version.Timestamp, version.Value?.Length);
     }
 
-    internal (KeyVersion Version, ulong Digest) Dequeue()
+    internal KeyVersion Dequeue()
     {
-        (KeyVersion, ulong) oldest = _ring[_first];
+        KeyVersion oldest = _ring[_first];
         _ring[_first] = default;
         (_first, Count) = ((_first + 1) & (_ring.Length - 1), Count - 1);
         if (Shrinking.IsSparse(Count, _ring.Length))
@@ -98,12 +106,12 @@ internal sealed class VersionQueue
         return oldest;
     }
 
-    private (KeyVersion, ulong)[] ToRing(int capacity)
+    private KeyVersion[] ToRing(int capacity)
     {
-        var ring = new (KeyVersion, ulong)[BitOperations.RoundUpToPowerOf2((uint)int.Max(capacity, 2))];
+        var ring = new KeyVersion[BitOperations.RoundUpToPowerOf2((uint)int.Max(capacity, 2))];
         for (int i = 0; i < Count; i++)
         {
-            ring[i] = _ring[(_first + i) & (_ring.Length - 1)];
+            ring[i] = this[i];
         }
 
         return ring;

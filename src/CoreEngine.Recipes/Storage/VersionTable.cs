@@ -8,6 +8,10 @@ internal sealed class VersionTable
 {
     private const int VersionOverheadBytes = 64;
 
+    /// <summary>Ordering each version costs memory, and ordering a key again costs a heap. Keys with more old versions
+    /// than this are few, so their heap is small.</summary>
+    private const int OrderedMax = 32;
+
     /// <summary>Those of removed keys have an empty queue, and stay until they reach the front.</summary>
     private readonly CollectionOrder _collectable = new();
 
@@ -75,8 +79,7 @@ internal sealed class VersionTable
 
         (key, _newest.Now) = (found?.Key ?? key, ulong.Max(_newest.Now, version.Timestamp));
         LiveBytes += LiveBytesOf(key, version.Value?.Length) - LiveBytesOf(key, latest.Length);
-        ulong digest = DigestOf(key, version);
-        Account(key, version, digest, 1);
+        Account(key, version, 1);
         if (found is null && version.Value is not null)
         {
             Chains.Set(new VersionChain(key, new(version.Timestamp, version.Value)));
@@ -84,18 +87,8 @@ internal sealed class VersionTable
         }
 
         VersionQueue queue = found?.Versions.Queue ?? AddQueue(key, found?.Latest);
-        queue.Enqueue(version, digest);
-
-        // A value is old from its successor's timestamp on, and a tombstone from its own.
-        if (latest.Length is not null)
-        {
-            _collectable.Add(new(version.Timestamp, queue));
-        }
-
-        if (version.Value is null)
-        {
-            _collectable.Add(new(version.Timestamp, queue));
-        }
+        queue.Enqueue(version);
+        OrderNewest(queue, version, followsValue: latest.Length is not null);
     }
 
     internal void Remove(StoreKey key)
@@ -107,7 +100,7 @@ internal sealed class VersionTable
 
         foreach (KeyVersion version in chain.Versions)
         {
-            Account(key, version, DigestOf(key, version), -1);
+            Account(key, version, -1);
         }
 
         LiveBytes -= LiveBytesOf(key, chain.Versions.Newest.Length);
@@ -129,8 +122,9 @@ internal sealed class VersionTable
             }
 
             RaiseHorizon(at);
-            (KeyVersion oldest, ulong digest) = queue.Dequeue();
-            Account(queue.Key, oldest, digest, -1);
+            KeyVersion oldest = queue.Dequeue();
+            queue.Ordered--;
+            Account(queue.Key, oldest, -1);
             _spareValue = oldest.Timestamp > _newest.Captured ? oldest.Value : null;
             if (queue.Count == 0)
             {
@@ -139,8 +133,12 @@ internal sealed class VersionTable
             }
             else if (queue.Count == 1 && queue[0].Value is { } value)
             {
-                Chains.Set(new VersionChain(queue.Key, new(queue.Dequeue().Version.Timestamp, value)));
+                Chains.Set(new VersionChain(queue.Key, new(queue.Dequeue().Timestamp, value)));
                 (_spare, CollectableKeys) = (queue, CollectableKeys - 1);
+            }
+            else if (queue.Ordered == 0)
+            {
+                Order(queue, queue.CollectableAt);
             }
 
             return true;
@@ -190,23 +188,46 @@ internal sealed class VersionTable
 
     private static int LiveBytesOf(StoreKey key, int? valueLength) => SizeOf(key, null) + valueLength ?? 0;
 
-    private static ulong DigestOf(StoreKey key, KeyVersion version) =>
-        new StableHash(version.Timestamp).Add(key.Span).AddValue(version.Value).Value;
+    private void OrderNewest(VersionQueue queue, KeyVersion version, bool followsValue)
+    {
+        queue.IsLong |= queue.Ordered >= OrderedMax;
+        if (queue.IsLong)
+        {
+            return;
+        }
 
-    private void Account(StoreKey key, KeyVersion version, ulong digest, int sign)
+        // A value is old from its successor's timestamp on, and a tombstone from its own.
+        if (followsValue)
+        {
+            Order(queue, version.Timestamp);
+        }
+
+        if (version.Value is null)
+        {
+            Order(queue, version.Timestamp);
+        }
+    }
+
+    private void Order(VersionQueue queue, ulong at)
+    {
+        queue.Ordered++;
+        _collectable.Add(new(at, queue));
+    }
+
+    private void Account(StoreKey key, KeyVersion version, int sign)
     {
         _bytes += sign * SizeOf(key, version.Value);
-        Digest ^= digest;
+        Digest ^= new StableHash(version.Timestamp).Add(key.Span).AddValue(version.Value).Value;
     }
 
     /// <summary>Gives a key a queue, in place of the one value that it may have.</summary>
     private VersionQueue AddQueue(StoreKey key, KeyVersion? only)
     {
         (VersionQueue queue, _spare) = (_spare ?? new(), null);
-        queue.Key = key;
+        (queue.Key, queue.IsLong) = (key, false);
         if (only is { } version)
         {
-            queue.Enqueue(version, DigestOf(key, version));
+            queue.Enqueue(version);
         }
 
         Chains.Set(new VersionChain(key, new(queue)));

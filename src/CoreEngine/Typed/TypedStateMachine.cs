@@ -14,11 +14,11 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private readonly ArrayBufferWriter<byte> _reply = new();
     private readonly ISerializer<TReply> _replies;
     private readonly CommandRandom _random = new();
+    private readonly ApplyCursor _cursor = new();
     private ulong _groupId;
     private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
     private long _serializerErrors;
-    private long _commandBytes;
 
     private protected TypedStateMachine(ISerializer<TCommand> commands, ISerializer<TReply> replies)
     {
@@ -40,7 +40,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         set => Rules = value;
     }
 
-    long ITypedMachine.CommandBytes => Volatile.Read(ref _commandBytes);
+    long ITypedMachine.CommandBytes => Volatile.Read(ref _cursor.CommandBytes);
 
     CommandContext? IReleasedMachine.Failed => Current;
 
@@ -88,7 +88,11 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private protected virtual bool HasRestoredOwnLayout => false;
 
     /// <summary>The command that has been decoded and has no reply yet.</summary>
-    private protected CommandContext? Current { get; set; }
+    private protected CommandContext? Current
+    {
+        get => _cursor.Current;
+        set => _cursor.Current = value;
+    }
 
     CommandGate IReleasedMachine.Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax)
     {
@@ -163,7 +167,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         command = default!;
         rejection = default;
-        _commandBytes += bytes.Length;
+        _cursor.CommandBytes += bytes.Length;
         if (_skips?.Invoke(context) == true)
         {
             _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");

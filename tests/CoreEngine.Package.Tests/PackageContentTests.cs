@@ -24,7 +24,7 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine.Simulation")]
     [InlineData("CoreEngine.Hosting")]
     [InlineData("CoreEngine.Yjs")]
-    [InlineData("CoreEngine.Clients")]
+    [InlineData("CoreEngine.Clients", "Google.Protobuf Grpc.AspNetCore.Server Grpc.Net.Client")]
     [InlineData("CoreEngine.Recipes", "CoreEngine DistributedLock.Core")]
     [InlineData("CoreEngine.Crypto", "NSec.Cryptography")]
     public async Task A_package_holds_assembly_documentation_and_readme(string project, string extra = "CoreEngine")

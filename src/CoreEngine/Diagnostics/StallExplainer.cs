@@ -5,6 +5,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Diagnostics;
 
@@ -64,6 +65,11 @@ internal static class StallExplainer
         }
 
         long stalledNs = failing == ProgressCondition.None ? 0 : nowNs - since;
+        if (failing == ProgressCondition.Apply && group.Machine is IReleasedMachine { Wait: { } wait })
+        {
+            return Report(failing, stalledNs, wait);
+        }
+
         return ExplainMembers(group, sample.Core, failing, since, nowNs)
             ?? ExplainWaits(group, status, sample, failing, blockedSince != 0 ? blockedSince : nowNs)
             ?? Report(failing, stalledNs, Text(failing, at, status, sample));

@@ -15,15 +15,18 @@ internal sealed class FullVolume(Action<string> warn)
 
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    private bool _hasWarned;
+    private volatile string? _wait;
     private bool _wasAmple;
 
     /// <summary>The free bytes of the volume that holds a file.</summary>
     internal Func<string, long> Measure { get; set; } = static file =>
         new DriveInfo(Path.GetDirectoryName(Path.GetFullPath(file))!).AvailableFreeSpace;
 
-    /// <summary>A new batch begins.</summary>
-    internal void Reset() => (_hasWarned, _wasAmple) = (false, false);
+    /// <summary>Why the current batch waits, or null. Any thread may read it.</summary>
+    internal string? Wait => _wait;
+
+    /// <summary>The batch has been committed.</summary>
+    internal void Reset() => (_wait, _wasAmple) = (null, false);
 
     /// <summary>SQLite has the same error for <c>max_page_count</c>, exhausted row IDs and a full temporary directory.
     /// Waiting does not cure those. One attempt with ample space may still have come just before the space.</summary>
@@ -41,10 +44,10 @@ internal sealed class FullVolume(Action<string> warn)
 
     internal Task WaitAsync(string file, CancellationToken cancellationToken)
     {
-        if (!_wasAmple && !_hasWarned)
+        if (!_wasAmple && _wait is null)
         {
-            _hasWarned = true;
-            warn($"waits because the volume of {file} is full. Free space on it or enlarge it, and the group goes on");
+            _wait = $"the database waits because the volume of {file} is full. Free space on it or enlarge it";
+            warn(_wait);
         }
 
         return Ambient.Delay(Pause, cancellationToken);

@@ -74,6 +74,8 @@ public abstract class SqliteStateMachine<TCommand, TReply>
 
     long IJournaledViews.JournalBytes => _runner?.Checkpoints.FileBytes ?? 0;
 
+    private protected sealed override string? Wait => FullVolume.Wait;
+
     private SchemaRecord Record => _record ??= new(Schema, SchemaMigrations);
 
     /// <inheritdoc/>
@@ -152,12 +154,12 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         _temporary.ProvideIfLost(Connection);
         PrepareConnection();
         Runner.KeepsOldSql = Rules.KeepsOldSql;
-        FullVolume.Reset();
         for (ulong digest = RejectionDigest; ; RejectionDigest = digest)
         {
             try
             {
                 await CommitAsync(batch, cancellationToken).ConfigureAwait(false);
+                FullVolume.Reset();
                 break;
             }
             catch (DbException error)

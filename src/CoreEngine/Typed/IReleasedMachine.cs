@@ -21,6 +21,9 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>It has restored a snapshot whose JSON had this release's members and migrations.</summary>
     bool HasRestoredOwnLayout { get; }
 
+    /// <summary>What the current batch waits for, with the remedy, if the state machine knows. Thread-safe.</summary>
+    string? Wait { get; }
+
     /// <summary>On the thread that opens the group. Throws if this release contradicts the stored data.</summary>
     void VerifyRelease();
 

@@ -48,6 +48,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     object? IReleasedMachine.Methods => Methods;
 
+    string? IReleasedMachine.Wait => Wait;
+
     internal object? Methods { get; set; }
 
     internal ISerializer<TCommand> CommandSerializer { get; }
@@ -93,6 +95,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         get => _cursor.Current;
         set => _cursor.Current = value;
     }
+
+    private protected virtual string? Wait => null;
 
     CommandGate IReleasedMachine.Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax)
     {

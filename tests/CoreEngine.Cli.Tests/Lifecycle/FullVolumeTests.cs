@@ -5,7 +5,7 @@ using Xunit;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;
 
-/// <summary>Goal: a large document on a full volume says what it lacks, and recovers without a restart.</summary>
+/// <summary>Goal: a large document or a database on a full volume says what it lacks, and recovers without a restart.</summary>
 [Trait("Category", "Slow")]
 public sealed class FullVolumeTests
 {
@@ -49,6 +49,22 @@ public sealed class FullVolumeTests
         {
             Assert.Equal($"{i}{value}", (await large.Register($"{i}").ReadAsync()).Value);
         }
+    }
+
+    [SimulatedFact]
+    public async Task Readiness_names_the_full_volume_of_a_database_until_it_has_space()
+    {
+        var hosts = new HostedDeployment(Parts.Sqlite);
+        await using Site site = await FormAsync(hosts, 1);
+        var rows = (await hosts.Hosts.Group<HostedDeployment.Rows>(1).QueryAsync(static it => it)).Value!;
+
+        // The database is not on the simulated volume.
+        rows.FullVolume.Measure = static _ => 0;
+        rows.IsFull = true;
+        await site.UntilUnreadyAsync(1, @"volume of \S*rows.db is full. Free space");
+
+        rows.IsFull = false;
+        await site.AuditAsync();
     }
 
     private static async Task<Site> FormAsync(HostedDeployment hosts, int replicas)

@@ -78,6 +78,9 @@ internal sealed class HostedDeployment : IDeployment
     /// <summary>When the first replica began to close the tenant.</summary>
     internal DateTimeOffset ClosedAt { get; private set; }
 
+    /// <summary>The only group is closed, and has not formed on any running replica.</summary>
+    internal bool IsUnformed => Closed == Parts && !_running.Keys.Any(id => Get<Engine>(id).Host.Roster.HasGroups);
+
     /// <summary>Adds registrations to the hosts that start from now on.</summary>
     internal Action<CoreEngineBuilder>? Extend { get; set; }
 
@@ -209,6 +212,9 @@ internal sealed class HostedDeployment : IDeployment
     internal T Get<T>(int id)
         where T : notnull => Hosts[id].GetRequiredService<T>();
 
+    /// <summary>The setting with which a running replica was started.</summary>
+    internal int ReplicasOf(int id) => _running[id].Replicas;
+
     /// <summary>Opens or closes the tenant on every replica, also on those that start later.</summary>
     internal async Task SetTenantAsync(bool isOpen)
     {
@@ -335,15 +341,19 @@ internal sealed class HostedDeployment : IDeployment
         }
     }
 
-    private sealed class Rows(EngineOptions options) : SqliteStateMachine<int, int>(
+    internal sealed class Rows(EngineOptions options) : SqliteStateMachine<int, int>(
         () => new SqliteConnection($"Data Source={options.Directory}/rows.db;Pooling=False"), NumbersJson.Default)
     {
+        /// <summary>Makes every command fail as on a full volume.</summary>
+        internal bool IsFull { get; set; }
+
         protected override string Schema => "CREATE TABLE numbers (number INTEGER)";
 
         internal int[] ReadAll() => [.. Query("SELECT number FROM numbers", static row => row.GetInt32(0))];
 
-        protected override int Apply(int command, CommandContext context) =>
-            Execute("INSERT INTO numbers VALUES ($1)", command);
+        protected override int Apply(int command, CommandContext context) => IsFull
+            ? throw new SqliteException("SQLite Error 13: 'database or disk is full'.", 13)
+            : Execute("INSERT INTO numbers VALUES ($1)", command);
     }
 }
 

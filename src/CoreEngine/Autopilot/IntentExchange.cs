@@ -85,7 +85,8 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
             Returns = isSame || last is null ? returns : WithReturn(returns, header.From),
         };
         _heard = _heard.SetItem(header.From, heard);
-        _shard.Roster!.WasExcluded |= Asks && _heard[header.From].Excludes;
+        bool isUnformed = Asks || _shard.Roster is { WasRestored: true, HasGroups: false };
+        _shard.Roster!.WasExcluded |= isUnformed && heard.Excludes;
         return ReceiveResult.Accepted;
     }
 

@@ -7,7 +7,7 @@ namespace CoreEngine.Autopilot;
 /// </summary>
 internal enum StartStep
 {
-    /// <summary>It has its groups, or already waits to be added.</summary>
+    /// <summary>It has its groups, already waits to be added, or has nothing to join.</summary>
     Open,
 
     /// <summary>It may yet learn of a cluster.</summary>
@@ -27,7 +27,8 @@ internal static class StartPlan
     /// <param name="wait">How long an empty replica listens.</param>
     internal static StartStep Next(IEngineHost host, TimeSpan wait)
     {
-        if (host.Options.Join || host.Roster.HasGroups)
+        bool isLeftOver = host.Roster.WasRestored && host.Options.Replica > host.Options.Layout!.Replicas;
+        if (host.Options.Join || host.Roster.HasGroups || isLeftOver)
         {
             return StartStep.Open;
         }

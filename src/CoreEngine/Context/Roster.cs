@@ -46,7 +46,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// <summary>The directory held a backup's state at startup.</summary>
     internal bool WasRestored { get; init; }
 
-    /// <summary>This replica was empty, and has heard of a cluster that formed without it.</summary>
+    /// <summary>This replica was empty or restored, and has heard of a cluster that formed without it.</summary>
     internal bool WasExcluded { get; set; }
 
     /// <summary>The replicas of which a data directory has left group 0, the documents' control group, since startup.

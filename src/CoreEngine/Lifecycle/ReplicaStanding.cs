@@ -92,12 +92,19 @@ internal sealed class ReplicaStanding
                 return new(StandingKind.Leaving, "this replica is being retired, and hands its documents over");
             }
 
+            bool hasFormed =
+                _host.Roster.HasGroups || _host.ReplicatedGroups().Any(static it => it.Configuration.Epoch != 0);
+            if (!hasFormed && DescribeOmission() is { } omission)
+            {
+                return new(StandingKind.Outside, omission);
+            }
+
             if (IsBeingAdded)
             {
                 return new(StandingKind.Joining, Obstacle ?? DescribeAddition());
             }
 
-            if (_host.Roster.HasGroups || _host.ReplicatedGroups().Any(static it => it.Configuration.Epoch != 0))
+            if (hasFormed)
             {
                 return new(StandingKind.Member, Obstacle ?? DescribeMismatch());
             }
@@ -245,6 +252,21 @@ internal sealed class ReplicaStanding
         .Select(static it => "this replica is not a member since a forced recovery, but may have the only copy of "
             + $"'{it.Name}'. Keep it running until that has moved to added replicas")
         .FirstOrDefault();
+
+    /// <summary>Why a replica on which no group has formed will not be added either, or null.</summary>
+    private string? DescribeOmission()
+    {
+        if (_options.Layout is { Replicas: var count } && _options.Replica > count)
+        {
+            return $"this replica is not a member: Replicas is {count}, and no group has formed here. Stop it, or "
+                + "raise Replicas";
+        }
+
+        return !Asks && _host.Roster.WasExcluded
+            ? "this replica is not a member: the restored cluster has formed without it. Stop it. To add it instead, "
+                + "empty its directory and start it without a backup"
+            : null;
+    }
 
     private string DescribeAddition()
     {

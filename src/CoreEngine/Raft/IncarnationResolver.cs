@@ -107,7 +107,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
         // The first contact may have been with a directory that was yet to be restored. Bootstrap agrees on the
         // incarnations by itself, as it must for members that have never met.
-        [] => !loop.Peers.HasFormed && loop.Groups.Length > 0
+        [] => !loop.Peers.HasFormed && (loop.Groups.Length > 0 || !loop.Shard.Roster.HasGroups)
             && (!loop.Peers.IsLinked(replica) || loop.Peers.LinkedIncarnation(replica) == incarnation),
 
         // This shard may have no group that names it, and need it for a new one.

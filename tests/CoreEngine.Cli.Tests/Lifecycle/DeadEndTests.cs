@@ -138,6 +138,57 @@ public sealed class DeadEndTests
     }
 
     [SimulatedFact]
+    public async Task Restored_replicas_say_that_the_cluster_forms_without_them()
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts);
+        var staff = new Operator(site, new(1));
+        await staff.FormAsync(5);
+        (string file, int[] saved) = ($"{hosts.DirectoryOf(1)}.backup", site.Clients.Acknowledged);
+        await hosts.BackUpAsync(1, file);
+        await site.WipeAsync(site.Running);
+        await hosts.SetTenantAsync(isOpen: false);
+        await staff.RestoreAsync(file, saved);
+
+        site.Replicas = 3;
+        await site.KillAsync(1, 2, 3, 4);
+        await site.StartAsync(1, 2, 3, 4);
+        await site.UntilUnreadyAsync(4, "not a member: Replicas is 3");
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.UntilUnreadyAsync(5, "not a member: the restored cluster has formed without it");
+        await site.KillAsync(4);
+        await site.StartAsync(4);
+        await site.UntilUnreadyAsync(4, "not a member: Replicas is 3");
+
+        await site.WipeAsync([4, 5], mayLose: false);
+        await site.AuditAsync();
+    }
+
+    [SimulatedTheory]
+    [InlineData(Act.Resize)]
+    [InlineData(Act.RollGrowthBack)]
+    [InlineData(Act.HealWithOneDown)]
+    [InlineData(Act.RollNewDisks)]
+    [InlineData(Act.SendCommands)]
+    [InlineData(Act.KillCoordinator)]
+    [InlineData(Act.CutLinks)]
+    [InlineData(Act.Restore)]
+    public async Task A_service_that_has_never_opened_a_group_follows_a_change_of_machines(Act act)
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts);
+        var staff = new Operator(site, new(1));
+        site.Troubles = new Troubles(site, hosts, new(1));
+        await hosts.SetTenantAsync(isOpen: false);
+        await staff.FormAsync();
+
+        await staff.RunAsync(act);
+
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.AuditAsync();
+    }
+
+    [SimulatedFact]
     public async Task A_forced_recovery_notices_the_replicas_that_have_just_returned()
     {
         await using var site = new Site(new HostedDeployment(Parts.Group));

@@ -78,6 +78,14 @@ internal sealed class Operator(Site site, Random random)
     {
         site.Say($"== {act}");
 
+        // These steps take a member away, and a cluster has no members until a group has formed.
+        if (act is Act.MountLate or Act.Retire or Act.LoseMajority
+            && Deployment is HostedDeployment { IsUnformed: true } hosts)
+        {
+            await hosts.SetTenantAsync(isOpen: true);
+            await site.AuditAsync();
+        }
+
         // A disaster does not wait for permission.
         await (act == Act.RestoreAdvised ? Ambient.Delay(random.Next(3000)) : site.ReachAsync(HealthStatus.Degraded));
         await (act switch
@@ -217,10 +225,10 @@ internal sealed class Operator(Site site, Random random)
         await site.StartAsync([.. site.Wanted.Except(before)]);
         await site.ReachAsync(HealthStatus.Degraded);
         await RollAsync(Shuffle(before.Intersect(site.Wanted)));
-        foreach (int id in Shuffle(before.Except(site.Wanted)))
+        foreach (int id in Shuffle(site.Running.Except(site.Wanted)))
         {
             await RestartAsync(id);
-            await site.UntilUnreadyAsync(id, "no longer a member|was retired");
+            await site.UntilUnreadyAsync(id, $"{NoMember}|was retired");
             await site.WipeAsync([id], mayLose: false);
         }
     }

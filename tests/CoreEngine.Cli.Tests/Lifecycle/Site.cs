@@ -222,7 +222,8 @@ internal sealed class Site : IAsyncDisposable
     /// <summary>Follows the remedies until the running replicas are at least in this state.</summary>
     internal async Task ReachAsync(HealthStatus wanted)
     {
-        foreach (int id in Running)
+        // A remedy may take a later replica away.
+        foreach (int id in Running.Where(_running.ContainsKey))
         {
             (string Advice, DateTimeOffset Since) last = ("", default);
             await UntilAsync(async () =>

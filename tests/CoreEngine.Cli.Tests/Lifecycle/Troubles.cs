@@ -118,6 +118,14 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
             await site.StartAsync([.. site.Wanted.Except(site.Running)]);
         }
 
+        if (Regex.IsMatch(message, "Make them equal|is empty, and waits for replica") && hosts.IsUnformed)
+        {
+            int[] outdated = [.. site.Running.Where(id => hosts.ReplicasOf(id) != site.Replicas)];
+            await site.KillAsync(outdated);
+            await site.WipeAsync([.. outdated.Except(site.Wanted)], mayLose: false);
+            await site.StartAsync([.. site.Wanted.Except(site.Running)]);
+        }
+
         if (hosts.Closed != 0 && Regex.IsMatch(message, "tenant"))
         {
             site.Say("open the tenant");

@@ -77,7 +77,7 @@ public sealed class ReplicaChangeTests
         await VerifyAsync(cluster, 1, 2, 3);
         Assert.Equal(Outcome.Refused, (await cluster.Engine(1).ForceRecoverAsync(acceptDataLoss: true)).Outcome);
         await cluster.StopAsync([2, 3], losesDisks: true);
-        await RefusedAsync(cluster.TryChangeAsync(1, [], [2, 3]), "has no quorum", "force recovery");
+        await RefusedAsync(cluster.TryChangeAsync(1, [], [2, 3]), "has no quorum", "admin force-recover");
 
         _ = await Assert.ThrowsAsync<ArgumentException>(() => cluster.Engine(1).ForceRecoverAsync(false));
         ReplicaChangeResult forced = await cluster.Engine(1).ForceRecoverAsync(acceptDataLoss: true);

@@ -48,7 +48,7 @@ internal sealed class ClientsRun(
             throw new ClusterException(reason);
         }
 
-        var recipe = Recipe.Read(Path.Combine(deploy, "kubernetes.yaml"));
+        var recipe = Recipe.ReadForClients(Path.Combine(deploy, "kubernetes.yaml"));
         using var scratch = new Scratch();
         using var network = new NetworkLab(scratch, (int)ClientPods.Machines[^1], isPlain: true);
         using var replicas = new RecipeCluster(scratch, network, recipe, program);

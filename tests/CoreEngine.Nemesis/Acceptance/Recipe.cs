@@ -28,6 +28,10 @@ internal sealed class Recipe
     internal static Recipe Read(string path) =>
         Path.GetExtension(path) == ".yaml" ? OfManifest(File.ReadAllText(path)) : OfUnit(File.ReadAllText(path));
 
+    /// <summary>The manifest as the sample's README has it edited for clients.</summary>
+    internal static Recipe ReadForClients(string path) => OfManifest(File.ReadAllText(path)
+        .Replace("# CoreEngine__ClientAddress", "CoreEngine__ClientAddress", StringComparison.Ordinal));
+
     private static Recipe OfManifest(string text)
     {
         Dictionary<string, string> settings = Pairs(text, "^  CoreEngine__(\\w+): \"(.*)\"");

@@ -8,7 +8,8 @@ data:
   CoreEngine__Cluster: "orders"
   CoreEngine__Replicas: "3"
   CoreEngine__Address: "orders-{n}.orders-peers:7101"
-  CoreEngine__ClientAddress: "orders-{n}.orders-peers:7102" # For clients.yaml. Without it, the port stays closed.
+  # For clients.yaml. A service that does not call AllowClients() refuses to start with it.
+  # CoreEngine__ClientAddress: "orders-{n}.orders-peers:7102"
   CoreEngine__Directory: "/data/orders"
   CoreEngine__Backups__Directory: "/backups/orders"
   CoreEngine__TransportSecurity__CertificateFile: "/tls/replica-{id}.pem"

@@ -14,8 +14,8 @@ namespace CoreEngine.Hosting;
 
 /// <summary>Turns the engine's results into HTTP responses. Status 503 always means that a retry is safe.</summary>
 /// <remarks>Replies and values are written with the application's HTTP JSON options. Problems go through its
-/// <see cref="IProblemDetailsService"/>, if it has one. A rejection is a JSON string, unless the request accepts
-/// <c>application/problem+json</c> by name.</remarks>
+/// <see cref="IProblemDetailsService"/>, if it has one. A rejection is a JSON string, unless the request prefers
+/// <c>application/problem+json</c>.</remarks>
 public static partial class HttpResultExtensions
 {
     private const string ProblemType = "application/problem+json";
@@ -77,9 +77,11 @@ public static partial class HttpResultExtensions
     /// <summary>Programs rely on the body that a release has sent, so only a request can ask for the common form.
     /// </summary>
     private sealed class ErrorResult(string detail, int status, IResult usual)
-        : IResult, IStatusCodeHttpResult, IValueHttpResult, IValueHttpResult<string>
+        : IResult, IStatusCodeHttpResult, IContentTypeHttpResult, IValueHttpResult, IValueHttpResult<string>
     {
         public int? StatusCode => status;
+
+        public string? ContentType => (usual as IContentTypeHttpResult)?.ContentType;
 
         public string Value => detail;
 
@@ -87,8 +89,11 @@ public static partial class HttpResultExtensions
 
         public Task ExecuteAsync(HttpContext httpContext)
         {
-            bool wantsProblem = httpContext.Request.GetTypedHeaders().Accept.Any(static it =>
-                it.Quality is not 0 && it.MediaType.Equals(ProblemType, StringComparison.OrdinalIgnoreCase));
+            // Of types with equal quality, the first counts. Existing callers often list this one as a second choice.
+            var preferred = httpContext.Request.GetTypedHeaders().Accept.MaxBy(static it => it.Quality ?? 1);
+            bool wantsProblem = preferred is { Quality: not 0 }
+                && preferred.MediaType.Equals(ProblemType, StringComparison.OrdinalIgnoreCase);
+            httpContext.Response.Headers.Append("Vary", "Accept");
             return (wantsProblem ? Problem(detail, status) : usual).ExecuteAsync(httpContext);
         }
     }

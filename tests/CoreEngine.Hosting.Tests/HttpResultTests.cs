@@ -60,6 +60,23 @@ public sealed class HttpResultTests
         Assert.Equal(refused.Point.Refusal.ToString(), problem.GetProperty("detail").GetString());
     }
 
+    [SimulatedTheory]
+    [InlineData("application/json, application/problem+json", JsonValueKind.String)]
+    [InlineData("application/problem+json;q=0.1, application/json", JsonValueKind.String)]
+    [InlineData("application/problem+json;q=0", JsonValueKind.String)]
+    [InlineData("*/*", JsonValueKind.String)]
+    [InlineData("application/problem+json, application/json", JsonValueKind.Object)]
+    [InlineData("application/json;q=0.9, application/problem+json", JsonValueKind.Object)]
+    public async Task A_rejection_changes_its_form_only_for_a_caller_that_prefers_problem_details(
+        string accept, JsonValueKind form)
+    {
+        await using var cluster = await InMemoryCluster.StartAsync(1);
+        IGroup<Tally> tally = (await cluster.OpenGroupAsync("tally", () => new Tally()))[1].As<Tally>();
+        CommandResult<Total> rejected = await tally.ProposeAsync(new Add("a", -1));
+
+        Assert.Equal(form, (await WriteWithoutReflectionAsync(rejected.ToHttpResult(), accept: accept)).ValueKind);
+    }
+
     [Theory]
     [InlineData(RefusalCode.SessionExpired, 410)]
     [InlineData(RefusalCode.SequenceTooOld, 410)]

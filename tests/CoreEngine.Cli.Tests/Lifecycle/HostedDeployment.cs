@@ -78,8 +78,9 @@ internal sealed class HostedDeployment : IDeployment
     /// <summary>When the first replica began to close the tenant.</summary>
     internal DateTimeOffset ClosedAt { get; private set; }
 
-    /// <summary>The only group is closed, and has not formed on any running replica.</summary>
-    internal bool IsUnformed => Closed == Parts && !_running.Keys.Any(id => Get<Engine>(id).Host.Roster.HasGroups);
+    /// <summary>The tenant is the only group, and has not formed on any running replica.</summary>
+    internal bool IsUnformed =>
+        Parts == Parts.Tenant && !_running.Keys.Any(id => Get<Engine>(id).Host.Roster.HasGroups);
 
     /// <summary>Adds registrations to the hosts that start from now on.</summary>
     internal Action<CoreEngineBuilder>? Extend { get; set; }

@@ -24,7 +24,9 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     private long _nextCallNs;
     private Configuration? _inherited;
     private ConfigurationMember[] _roster = [];
-    private bool _keepsConfigured;
+
+    /// <summary>A replica of a layout may return empty at any time, with settings that name no peer to dial.</summary>
+    private bool _keepsConfigured = shard.Options.Layout is not null;
 
     /// <summary>From now on, all configured peers stay connected, even those that are in none of the shard's groups.
     /// </summary>

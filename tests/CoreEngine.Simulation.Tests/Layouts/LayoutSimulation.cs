@@ -65,6 +65,24 @@ internal sealed class LayoutSimulation(Site site, bool hasInSyncSet)
         await AuditAsync();
     }
 
+    /// <summary>A founder that still has Replicas 1 dials nobody, and the others have forgotten it.</summary>
+    internal async Task ReturnForgottenAsync()
+    {
+        await GrowAsync(3);
+        await AuditAsync();
+        await LoseAsync(_members.Find(static node => node.Id == 1)!);
+        await RunAsync(2 * Second, site.Heal);
+        site.Spawn(() => _members[0].TryChangeAsync([], [1]));
+        await RunAsync(20 * Second, site.Heal);
+        await Task.WhenAll(_members.Select(static node => RestartAsync(node, replicas: 3)));
+        await RunAsync(10 * Second, site.Heal);
+        EngineServer founder = await WipeAsync(1, replicas: 1);
+        founder.Format();
+        LoneStart.RememberCluster(founder.Options);
+        site.Servers.Add(founder);
+        await AuditAsync();
+    }
+
     private static bool Leads(EngineServer node) => node.Journal?.Status.Leader == node.Id;
 
     private static bool Says(EngineServer node, string text) =>

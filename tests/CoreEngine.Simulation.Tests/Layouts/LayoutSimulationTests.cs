@@ -49,6 +49,14 @@ public sealed class LayoutSimulationTests
         Assert.True(result.Failure is null, result.Failure);
     }
 
+    [Fact]
+    public async Task ARemovedFounderThatDialsNobody_IsAddedAgain()
+    {
+        SiteResult result = await Site.RunAsync(
+            1, static site => new LayoutSimulation(site, hasInSyncSet: false).ReturnForgottenAsync());
+        Assert.True(result.Failure is null, result.Failure);
+    }
+
     private static async Task AssertPassesAsync(int first, int seeds)
     {
         HashSet<string> reached = [];

@@ -62,7 +62,7 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
 
     private string? FindOtherCluster(Group[] groups)
     {
-        if (groups.FirstOrDefault(static it => Roster.Spans(it.Runtime.Options)) is not { } group)
+        if (groups.FirstOrDefault(it => Roster.Spans(it.Runtime.Options) && !MayBeLostAddition(it)) is not { } group)
         {
             return null;
         }
@@ -73,6 +73,11 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
             : $"replica {_self} is a member of a group '{group.Name}' that is not this cluster's, or was given up in "
                 + "a forced recovery. Start it with an empty directory and Join";
     }
+
+    /// <summary>A leader that fails may have sent an addition only to the newcomer. The newcomer is then a learner
+    /// beside the same directories that the coordinator knows, and only adding it again corrects its log.</summary>
+    private bool MayBeLostAddition(Group group) => group.Runtime.Configuration.Members.ToArray().All(row =>
+        _plan.Adds(row.Replica) ? !row.IsVoter : row.Incarnation != 0 && _plan.Incarnations.Contains(row.Incarnation));
 
     /// <summary>A returning coordinator would not ask a voter that was added meanwhile, and so miss its change.
     /// </summary>

@@ -309,7 +309,13 @@ internal sealed class GroupSteps(
             return $"group '{group.Name}' has opened since the last check";
         }
 
+        // A learner's addition may have been lost with its leader, and is repeated only after the purge.
         Configuration now = group.Runtime.Configuration;
+        if (request.Stage == ChangeStage.Purge && _plan.Adds(_self) && now.Find(_self) is { IsVoter: false })
+        {
+            return null;
+        }
+
         (string? left, MembershipChange? change) = request.Stage == ChangeStage.Add
             ? await NextAdditionAsync(group, now).ConfigureAwait(false)
             : NextRemoval(now);

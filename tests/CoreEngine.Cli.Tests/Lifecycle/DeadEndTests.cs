@@ -188,6 +188,46 @@ public sealed class DeadEndTests
         await site.AuditAsync();
     }
 
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_newcomer_is_added_again_if_the_group_loses_its_uncommitted_addition(bool coordinatorResumes)
+    {
+        var hosts = new HostedDeployment(Parts.Group);
+        await using var site = new Site(hosts) { IsIdle = true };
+        await new Operator(site, new(1)).FormAsync();
+        int leader = (int)GroupAt(1).Status.Leader;
+        int[] followers = [.. site.Running.Except([leader])];
+        site.Links.Delay(TimeSpan.FromMilliseconds(50));
+        site.Replicas = 4;
+        Task started = site.StartAsync(4);
+        while (!Lists(leader, 4))
+        {
+            await Ambient.Delay(1);
+        }
+
+        // The addition is in flight, and reaches only the newcomer.
+        await site.KillAsync(followers);
+        await started;
+        await UntilAsync(() => Lists(4, 4));
+        await site.KillAsync(leader);
+        site.Links.Delay(default);
+        site.SetPartition(4, 1);
+        await site.StartAsync(followers);
+        await UntilAsync(() => GroupAt(followers[0]).Status.Leader != 0);
+        await site.StartAsync(coordinatorResumes ? [leader] : []);
+        await Ambient.Delay(5000);
+        Assert.Equal([4], site.Running.Where(id => Lists(id, 4)));
+        site.SetPartition(4, 0);
+
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.WriteAsync(4, Parts.Group);
+
+        bool Lists(int at, uint replica) => GroupAt(at).Runtime.Configuration.Find(replica) is not null;
+
+        Group GroupAt(int id) => Reconfiguration.GroupSteps.GroupsOf(hosts.Get<Engine>(id).Host).Single();
+    }
+
     [SimulatedFact]
     public async Task A_forced_recovery_notices_the_replicas_that_have_just_returned()
     {

@@ -213,6 +213,14 @@ internal sealed class HostedDeployment : IDeployment
     internal T Get<T>(int id)
         where T : notnull => Hosts[id].GetRequiredService<T>();
 
+    internal IEnumerable<string> DescribeGroups() =>
+        from id in _running.Keys.Order()
+        from it in Reconfiguration.GroupSteps.GroupsOf(Get<Engine>(id).Host)
+        let members = it.Runtime.Configuration.Members.ToArray()
+            .Select(static row => $"{row.Replica} {row.Kind} {row.Incarnation & 0xffff:x4}")
+        select $"replica {id}, '{it.Name}': leader {it.Status.Leader}, committed {it.Frontiers.Committed}, "
+            + $"members of {it.Members.Epoch}: {string.Join(", ", members)}";
+
     /// <summary>The setting with which a running replica was started.</summary>
     internal int ReplicasOf(int id) => _running[id].Replicas;
 

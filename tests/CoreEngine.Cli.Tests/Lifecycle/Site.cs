@@ -275,7 +275,11 @@ internal sealed class Site : IAsyncDisposable
     internal Task WriteAsync(int id, Parts part) => UntilAsync(async () =>
         await Clients.TryWriteAsync(id, Disks[id], part) ? null : $"replica {id} takes no write to {part}");
 
-    private string FindingOf(string text) => string.Join('\n', [text, .. _story, .. Deployment.Log.TakeLast(200)]);
+    private string FindingOf(string text)
+    {
+        IEnumerable<string> groups = (Deployment as HostedDeployment)?.DescribeGroups() ?? [];
+        return string.Join('\n', [text, .. groups, .. _story, .. Deployment.Log.TakeLast(200)]);
+    }
 
     /// <summary>Ready is permission to destroy the next replica, so no single disk excuses a loss any longer. Real
     /// time cannot bound the lag.</summary>

@@ -5,7 +5,8 @@ using Xunit;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;
 
-/// <summary>Goal: a large document or a database on a full volume says what it lacks, and recovers without a restart.</summary>
+/// <summary>Goal: a large document or a database on a full volume says what it lacks, and recovers without a restart.
+/// </summary>
 [Trait("Category", "Slow")]
 public sealed class FullVolumeTests
 {

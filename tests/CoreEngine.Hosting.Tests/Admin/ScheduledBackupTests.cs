@@ -20,6 +20,9 @@ using Upload = System.Func<
 
 namespace CoreEngine.Hosting.Tests.Admin;
 
+// A meter listener sees every host of the process, so no other test may have scheduled backups meanwhile.
+[CollectionDefinition(nameof(ScheduledBackupTests), DisableParallelization = true)]
+[Collection(nameof(ScheduledBackupTests))]
 public sealed class ScheduledBackupTests
 {
     private readonly ManualClock _clock = new();

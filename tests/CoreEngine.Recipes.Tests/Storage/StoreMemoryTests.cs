@@ -78,7 +78,8 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
         }
     }
 
-    /// <summary>The tables grow at first, so the cheapest round counts.</summary>
+    /// <summary>The tables double from time to time, and the rest of the process allocates too. Both only add to a
+    /// round, so the cheapest of many counts.</summary>
     [Fact]
     public async Task A_put_allocates_at_most_500_bytes_beyond_its_three_stored_values()
     {
@@ -89,7 +90,7 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
         await cluster.StartAllAsync();
         byte[] value = new byte[16];
         long least = long.MaxValue;
-        for (int round = 0; round < 6; round++)
+        for (int round = 0; round < 40; round++)
         {
             long before = GC.GetTotalAllocatedBytes(precise: true);
             await Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => Task.Run(async () =>

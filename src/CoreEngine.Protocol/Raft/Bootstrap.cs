@@ -31,6 +31,13 @@ internal static class Bootstrap
     internal static bool LacksBackup(RaftState state, in BootstrapBody request) =>
         IsPending(state) && PlanDigest(state) >> 33 != 0 && request.Plan >> 33 == 0;
 
+    /// <summary>Whether a position in a leader's log shows that it does not continue this replica's backup.</summary>
+    /// <remarks>A restored replica that joins late has committed entries which no leader has sent it. Only a matching
+    /// last entry or a newer snapshot may be accepted on top of them.</remarks>
+    internal static bool IsBesideBackup(RaftState state, ulong index, ulong term) =>
+        state.ConfigEpoch == 0 && state.Options.Backup != 0 && state.Log.BaseIndex is var last
+        && (index < last || (index == last && term != state.Log.TermAt(last)));
+
     /// <summary>Starts again with other initial members, unless the group is known to have formed.</summary>
     /// <remarks>One that has formed with the earlier members says so when asked, and the new ones must all agree.
     /// </remarks>
@@ -193,9 +200,10 @@ internal static class Bootstrap
         RaftState state, int index, in BootstrapBody body, in MessageHeader header, Outputs outputs)
     {
         bool isOurs = body.Replica == state.Options.Replica;
-        if (state.Options.Backup != 0 && body.Epoch != Configuration.FirstEpoch)
+        bool mayJoin = state.Options.Backup == 0 || state.IsClusterMember;
+        if (!mayJoin && body.Epoch != Configuration.FirstEpoch)
         {
-            // A restored replica takes part only as an initial member: its state may not be this group's history.
+            // This cluster may not come from the replica's backup, so it takes part only as an initial member.
             return ReceiveResult.Stale;
         }
 
@@ -203,7 +211,7 @@ internal static class Bootstrap
         {
             // The group has another incarnation of this replica, or none. This one must wait to be added.
             state.RemovedAt = ulong.Max(state.RemovedAt, body.Epoch);
-            state.WaitsToJoin = state.Options.Backup == 0;
+            state.WaitsToJoin = mayJoin;
             return ReceiveResult.Accepted;
         }
 

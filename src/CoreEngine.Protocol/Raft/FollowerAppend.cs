@@ -32,6 +32,11 @@ internal static class FollowerAppend
             return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
 
+        if (Bootstrap.IsBesideBackup(state, body.PrevIndex, body.PrevTerm))
+        {
+            return ReceiveResult.Stranger;
+        }
+
         bool isNotice = NeedsNoReply(state, header);
         Follow(state, header, outputs);
         SlowHeartbeats.Accept(state, header);
@@ -80,6 +85,11 @@ internal static class FollowerAppend
             || body.Identity.Term > header.Term)
         {
             return ReceiveResult.Malformed;
+        }
+
+        if (Bootstrap.IsBesideBackup(state, body.Identity.Index, body.Identity.Term))
+        {
+            return ReceiveResult.Stranger;
         }
 
         // A snapshot at or below the commit index is still needed if it covers corrupt, unapplied entries.

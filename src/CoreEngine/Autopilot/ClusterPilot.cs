@@ -193,7 +193,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
     private async Task ReportClosedGroupAsync(MembershipPlan plan)
     {
         Intent[] waiting = Array.FindAll(_intents.Current, static it => it.Asks || it.Replica > it.Replicas);
-        if (Asks || waiting is [] || HasFormedGroup)
+        if (Asks || waiting is [] || HasFormedGroup || _intents.HoldsBackup)
         {
             return;
         }
@@ -268,6 +268,13 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         {
             return $"Replicas is {layout.Replicas} here and {other.Replicas} on replica {other.Replica}. Make them "
                 + "equal";
+        }
+
+        if (Array.Find(running, static it => it.HoldsBackup) is { } restored)
+        {
+            return $"replica {_self} is empty, but replica {restored.Replica} holds a backup on which no group has "
+                + $"formed. Keep the other disks. Empty the directory of replica {_self}, and restore the same backup "
+                + "into it";
         }
 
         return knowsCluster

@@ -10,6 +10,9 @@ internal sealed record Intent(uint Replica, ulong Incarnation, int Replicas, boo
     /// <summary>It belongs to a formed cluster that does not list the receiver's incarnation.</summary>
     internal bool Excludes { get; init; }
 
+    /// <summary>It was restored, and no group has formed on it.</summary>
+    internal bool HoldsBackup { get; init; }
+
     /// <summary>What it sees in the way of the receiver's request, or empty.</summary>
     internal string Obstacle { get; init; } = "";
 

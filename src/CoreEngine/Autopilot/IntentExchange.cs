@@ -35,6 +35,11 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
 
     private bool Asks => standing is { Asks: true };
 
+    /// <inheritdoc cref="Intent.HoldsBackup"/>
+    internal bool HoldsBackup => IsRestoredOnly && standing?.Current.Kind == StandingKind.Forming;
+
+    private bool IsRestoredOnly => _shard.Roster is { WasRestored: true, HasGroups: false };
+
     /// <summary>Replicas beyond this one's setting, at whose addresses something listens.</summary>
     internal uint[] Awaited { get; set; } = [];
 
@@ -79,14 +84,14 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
         var heard = new Intent(header.From, intent.SenderIncarnation, (int)intent.Replicas, intent.Asks)
         {
             Excludes = intent.Excludes && intent.ReceiverIncarnation == _shard.Log.Identity.Incarnation,
+            HoldsBackup = intent.HoldsBackup,
             Obstacle = Encoding.UTF8.GetString(body),
             HeardNs = _shard.Now,
             AloneSinceNs = isSame ? last!.AloneSinceNs : _shard.Now,
             Returns = isSame || last is null ? returns : WithReturn(returns, header.From),
         };
         _heard = _heard.SetItem(header.From, heard);
-        bool isUnformed = Asks || _shard.Roster is { WasRestored: true, HasGroups: false };
-        _shard.Roster!.WasExcluded |= isUnformed && heard.Excludes;
+        _shard.Roster!.WasExcluded |= (Asks || IsRestoredOnly) && heard.Excludes;
         return ReceiveResult.Accepted;
     }
 
@@ -127,7 +132,8 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
         bool excludes = _shard.Roster is { HasGroups: true, Rows: [] }
             ? !loop.Peers.IsAccepted(replica, incarnation)
             : _shard.Roster!.Excludes(replica, incarnation);
-        var intent = new IntentHeader(_shard.Log.Identity.Incarnation, incarnation, (ulong)replicas, Asks, excludes);
+        var intent = new IntentHeader(
+            _shard.Log.Identity.Incarnation, incarnation, (ulong)replicas, Asks, excludes, HoldsBackup);
         FrameHeader header = intent.ToFrame(_shard.Replica, replica);
         byte[] text = Encoding.UTF8.GetBytes(Obstacles.GetValueOrDefault(replica, ""));
         _ = _shard.TrySend(Lane.Control, header, text.AsSpan(0, int.Min(text.Length, ObstacleBytesMax)));

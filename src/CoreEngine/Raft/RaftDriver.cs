@@ -339,6 +339,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             return false;
         }
 
+        raft.State.IsClusterMember = true;
         bool mayBegin = isRequested || roster.WasAdded
             || (!loop.Shard.Options.Join && voters.SequenceEqual(roster.Configured));
         int level = int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest);

@@ -212,7 +212,7 @@ internal static class GroupOpening
     private static void ForgetUnusedMembers(
         EngineLoop loop, RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
     {
-        if (recovered is not { Descriptor: { Members.Length: > 1 } found, IsUnused: true }
+        if (recovered is not { Descriptor: { Members.Length: > 1 } found, IsUnformed: true }
             || loop.Shard.Options.Layout is null || !Roster.Spans(options))
         {
             return;

@@ -75,6 +75,10 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     /// <summary>It was opened but never formed, so it holds no data and has promised nothing.</summary>
     internal bool IsUnused => IsBlank && !IsCorrupt;
 
+    /// <summary>It holds at most a backup's state, on which it has not formed. It has promised nothing.</summary>
+    internal bool IsUnformed => IsUnused || (First is null && Term == Snapshot?.Manifest.Term && !IsCorrupt
+        && Suffix.LastIndex == Suffix.BaseIndex && RestorePoint.Of(Snapshot) is not null);
+
     private bool IsBlank => First is null && Snapshot is null && Term == 0
         && Suffix.LastIndex == 0 && Trimmed.Index == 0 && LostBase == 0 && !IsRestarted && ProtocolState is null;
 

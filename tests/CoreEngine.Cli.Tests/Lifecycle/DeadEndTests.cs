@@ -21,13 +21,7 @@ public sealed class DeadEndTests
     {
         var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
         await using var site = new Site(hosts);
-        var staff = new Operator(site, new(1));
-        await staff.FormAsync();
-        (string file, int[] saved) = ($"{hosts.DirectoryOf(1)}.backup", site.Clients.Acknowledged);
-        await hosts.BackUpAsync(1, file);
-        await site.WipeAsync(site.Running);
-        await hosts.SetTenantAsync(isOpen: false);
-        await staff.RestoreAsync(file, saved);
+        await RestoreWithTenantClosedAsync(site, hosts, replicas: 3);
         await site.ReachAsync(HealthStatus.Degraded);
 
         int newcomer = site.Replicas = grows ? 4 : 3;
@@ -39,6 +33,77 @@ public sealed class DeadEndTests
         await site.ReachAsync(HealthStatus.Degraded);
         await site.WriteAsync(newcomer, Parts.Tenant);
         await site.AuditWritesAsync();
+    }
+
+    [SimulatedFact]
+    public async Task A_restored_directory_is_taken_back_into_a_group_that_formed_while_it_was_away()
+    {
+        var hosts = new HostedDeployment(Parts.Group | Parts.Tenant);
+        await using var site = new Site(hosts);
+        await RestoreWithTenantClosedAsync(site, hosts, replicas: 3);
+        await site.ReachAsync(HealthStatus.Degraded);
+        (string directory, int volume) = (hosts.DirectoryOf(3), site.Disks[3]);
+        await site.KillAsync(3);
+        Directory.Move(directory, $"{directory}.volume");
+        site.MountNewDisk(3);
+        await site.StartAsync(3);
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.AuditAsync();
+
+        await site.WipeAsync([3]);
+        Directory.Move($"{directory}.volume", directory);
+        site.Disks[3] = volume;
+        await site.StartAsync(3);
+        await site.UntilUnreadyAsync(3, "admin replace 3 3");
+        (bool isDone, string reply) = await hosts.AdminAsync(1, "replace", "3", "3", $"{site.Links.AddressOf(3)}");
+
+        Assert.True(isDone, reply);
+        await site.WriteAsync(3, Parts.Tenant);
+        await site.AuditAsync();
+    }
+
+    [SimulatedTheory]
+    [InlineData(3, 5)]
+    [InlineData(5, 3)]
+    public async Task Replicas_can_change_while_a_restored_group_waits_to_form(int before, int after)
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts);
+        await RestoreWithTenantClosedAsync(site, hosts, replicas: 5);
+        site.Links.Block(Links.All);
+        await RestartWithAsync(before);
+        await hosts.SetTenantAsync(isOpen: true);
+
+        await RestartWithAsync(after);
+        site.Links.Unblock();
+
+        await site.AuditAsync();
+
+        async Task RestartWithAsync(int replicas)
+        {
+            await site.KillAsync(site.Running);
+            site.Replicas = replicas;
+            await site.StartAsync([.. Enumerable.Range(1, replicas)]);
+        }
+    }
+
+    [SimulatedTheory]
+    [InlineData(Act.Resize)]
+    [InlineData(Act.RollGrowthBack)]
+    [InlineData(Act.HealWithOneDown)]
+    [InlineData(Act.RollNewDisks)]
+    [InlineData(Act.SendCommands)]
+    [InlineData(Act.KillCoordinator)]
+    [InlineData(Act.CutLinks)]
+    public async Task A_backup_that_no_group_has_formed_on_survives_a_change_of_machines(Act act)
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts);
+        await RestoreWithTenantClosedAsync(site, hosts, replicas: 3);
+        site.Troubles = new Troubles(site, hosts, new(1));
+        await new Operator(site, new(1)).RunAsync(act);
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.AuditAsync();
     }
 
     [SimulatedFact]
@@ -142,13 +207,7 @@ public sealed class DeadEndTests
     {
         var hosts = new HostedDeployment(Parts.Tenant);
         await using var site = new Site(hosts);
-        var staff = new Operator(site, new(1));
-        await staff.FormAsync(5);
-        (string file, int[] saved) = ($"{hosts.DirectoryOf(1)}.backup", site.Clients.Acknowledged);
-        await hosts.BackUpAsync(1, file);
-        await site.WipeAsync(site.Running);
-        await hosts.SetTenantAsync(isOpen: false);
-        await staff.RestoreAsync(file, saved);
+        await RestoreWithTenantClosedAsync(site, hosts, replicas: 5);
 
         site.Replicas = 3;
         await site.KillAsync(1, 2, 3, 4);
@@ -271,5 +330,16 @@ public sealed class DeadEndTests
                 .FirstOrDefault()));
         _ = await Task.WhenAll(first, second);
         await site.AuditAsync();
+    }
+
+    private static async Task RestoreWithTenantClosedAsync(Site site, HostedDeployment hosts, int replicas)
+    {
+        var staff = new Operator(site, new(1));
+        await staff.FormAsync(replicas);
+        (string file, int[] saved) = ($"{hosts.DirectoryOf(1)}.backup", site.Clients.Acknowledged);
+        await hosts.BackUpAsync(1, file);
+        await site.WipeAsync(site.Running);
+        await hosts.SetTenantAsync(isOpen: false);
+        await staff.RestoreAsync(file, saved);
     }
 }

@@ -34,7 +34,6 @@ public enum Act
 internal sealed class Operator(Site site, Random random)
 {
     private const string NoMember = "(not|no longer) a member";
-    private const string NotFormed = @"(\d)\], the options name .* list exactly the initial members until bootstrap";
 
     private IDeployment Deployment => site.Deployment;
 
@@ -120,28 +119,7 @@ internal sealed class Operator(Site site, Random random)
     private async Task RestartAsync(int id)
     {
         await site.KillAsync(id);
-        try
-        {
-            await site.StartAsync(id);
-        }
-        catch (EngineOpenException refusal) when (Regex.Match(refusal.Message, NotFormed) is { Success: true } match)
-        {
-            // The host has started, and only the opening of its tenant has failed.
-            await Deployment.EndAsync(id, Ending.Stop);
-            await FinishBootstrapAsync(id, int.Parse(match.Groups[1].Value, null));
-            await site.StartAsync(id);
-        }
-    }
-
-    /// <summary>A group that has just been opened must form with its initial members before Replicas changes.
-    /// </summary>
-    private async Task FinishBootstrapAsync(int id, int initialReplicas)
-    {
-        (int wanted, site.Replicas) = (site.Replicas, initialReplicas);
         await site.StartAsync(id);
-        await site.WriteAsync(id, Parts.Tenant);
-        await site.KillAsync(id);
-        site.Replicas = wanted;
     }
 
     private async Task RollAsync(int[] ids)
@@ -405,9 +383,7 @@ internal sealed class Operator(Site site, Random random)
     internal async Task RestoreAsync(string? file, int[] saved)
     {
         site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
-        Func<Machine, Machine> usual = site.Configure;
-        site.Configure = machine => usual(machine) with { RestoreFrom = file };
-        await site.StartAsync(site.Wanted);
-        site.Configure = usual;
+        site.Backup = file;
+        await site.RestoreAsync(site.Wanted);
     }
 }

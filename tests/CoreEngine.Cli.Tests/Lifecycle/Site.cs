@@ -57,6 +57,9 @@ internal sealed class Site : IAsyncDisposable
     /// <summary>What has gone wrong beside the operator's steps. Null unless the site is simulated.</summary>
     internal Troubles? Troubles { get; set; }
 
+    /// <summary>The file that the cluster was last restored from.</summary>
+    internal string? Backup { get; set; }
+
     /// <summary>The findings that lose nothing, and so do not end the run.</summary>
     internal List<string> Findings { get; } = [];
 
@@ -169,6 +172,15 @@ internal sealed class Site : IAsyncDisposable
 
             MountNewDisk(id);
         }
+    }
+
+    /// <summary>Starts empty replicas from <see cref="Backup"/>.</summary>
+    internal async Task RestoreAsync(params int[] ids)
+    {
+        Func<Machine, Machine> usual = Configure;
+        Configure = machine => usual(machine) with { RestoreFrom = Backup };
+        await StartAsync(ids);
+        Configure = usual;
     }
 
     internal void MountNewDisk(int id)

@@ -126,6 +126,13 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
             await site.StartAsync([.. site.Wanted.Except(site.Running)]);
         }
 
+        if (Regex.Match(message, @"replica (\d), and restore the same backup") is { Success: true } advice)
+        {
+            int empty = int.Parse(advice.Groups[1].Value, null);
+            await site.WipeAsync([empty], mayLose: false);
+            await site.RestoreAsync(empty);
+        }
+
         if (hosts.Closed != 0 && Regex.IsMatch(message, "tenant"))
         {
             site.Say("open the tenant");

@@ -1,5 +1,6 @@
 using System.Linq;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
@@ -436,6 +437,26 @@ public sealed class PartTests
 
         Assert.True(cluster[3].State.WaitsToJoin);
         Assert.Equal(0ul, cluster[3].State.ConfigEpoch);
+    }
+
+    [Theory]
+    [InlineData(1, 0, false)]
+    [InlineData(1, 1, true)]
+    [InlineData(2, 0, false)]
+    public void ARestoredReplicaThatJoinsLate_AcceptsOnlyALogThatContinuesItsBackup(ulong last, ulong term, bool fits)
+    {
+        var cluster = new Cluster(3);
+        cluster.Elect(1);
+        cluster.Run(200);
+        Mail heartbeat = cluster.History.Last(it => it.To == 3 && it.Header.Type == MessageType.AppendEntries);
+        var log = new LogSuffix(Cluster.Group, cluster.CapacityBytes, cluster.ChunkBytes);
+        log.Reset(last, term);
+        RaftOptions options = cluster[3].Options with { First = Configuration.None, Backup = 1 };
+        var restored = new RaftCore(options, new RaftRecovery(1, 0, 0, log));
+
+        ReceiveResult result = restored.Receive(new Message(heartbeat.Header, heartbeat.Body), new Outputs());
+
+        Assert.Equal(fits ? ReceiveResult.Accepted : ReceiveResult.Stranger, result);
     }
 
     private static Cluster Founders() => new(3, change: options => options with

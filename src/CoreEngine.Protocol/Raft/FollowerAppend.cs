@@ -26,7 +26,7 @@ internal static class FollowerAppend
             return ReceiveResult.Stale;
         }
 
-        if (header.Term == state.Term && state.LeaderOfTerm != 0 && state.LeaderOfTerm != header.From)
+        if (IsSecondLeader(state, header))
         {
             // Two leaders in one term stop the group, but a non-member's claim must not.
             return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
@@ -75,7 +75,7 @@ internal static class FollowerAppend
             return ReceiveResult.Stale;
         }
 
-        if (header.Term == state.Term && state.LeaderOfTerm != 0 && state.LeaderOfTerm != header.From)
+        if (IsSecondLeader(state, header))
         {
             return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
@@ -124,6 +124,9 @@ internal static class FollowerAppend
             Reply(state, state.Leader, AppendVerdict.Fits, 0, outputs, flags: CommitStall.OverdueFlag);
         }
     }
+
+    private static bool IsSecondLeader(RaftState state, in MessageHeader header) =>
+        header.Term == state.Term && state.LeaderOfTerm != 0 && state.LeaderOfTerm != header.From;
 
     /// <summary>A notice still gets a reply if it brings a read round whose own heartbeat was lost.</summary>
     private static bool NeedsNoReply(RaftState state, in MessageHeader header) =>

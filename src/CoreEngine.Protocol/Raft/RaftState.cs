@@ -327,7 +327,7 @@ internal sealed class RaftState
     /// <summary>The group formed without this replica or has changed since. The replica waits for a leader.</summary>
     internal bool WaitsToJoin;
 
-    /// <summary>Another group has formed with this directory, so the cluster comes from its backup, if any.</summary>
+    /// <summary>Another group has formed with this directory, so even a restored group may join late.</summary>
     internal bool IsClusterMember;
 
     /// <summary>When bootstrap requests are next sent.</summary>

@@ -91,7 +91,7 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
             Returns = isSame || last is null ? returns : WithReturn(returns, header.From),
         };
         _heard = _heard.SetItem(header.From, heard);
-        _shard.Roster!.WasExcluded |= (Asks || IsRestoredOnly) && heard.Excludes;
+        InformRoster(heard);
         return ReceiveResult.Accepted;
     }
 
@@ -112,6 +112,15 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
         }
 
         return false;
+    }
+
+    private void InformRoster(Intent heard)
+    {
+        _shard.Roster!.WasExcluded |= (Asks || IsRestoredOnly) && heard.Excludes;
+        if (Asks && heard.HoldsBackup)
+        {
+            _shard.Roster.LacksBackupUntilNs = _shard.Now + SilenceNs;
+        }
     }
 
     /// <summary>A peer that has dialled but not spoken is first asking the others about this incarnation.</summary>

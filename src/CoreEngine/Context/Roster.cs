@@ -49,6 +49,10 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// <summary>This replica was empty or restored, and has heard of a cluster that formed without it.</summary>
     internal bool WasExcluded { get; set; }
 
+    /// <summary>Until this monotonic time, this empty replica has a peer with a backup that no group has formed on.
+    /// </summary>
+    internal long LacksBackupUntilNs { get; set; }
+
     /// <summary>The replicas of which a data directory has left group 0, the documents' control group, since startup.
     /// The reader removes those that it has dealt with.</summary>
     internal ConcurrentDictionary<uint, bool> Departed { get; } = new();
@@ -61,6 +65,10 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
     internal static bool Spans(GroupOptions group) =>
         group is { InitialMembers: null, Join: false, IsLocal: false, Protocol.HasKeyedMembers: false };
+
+    /// <summary>The founders of a grown cluster may all be empty, and hear of it only after opening their groups. A
+    /// replica that lacks its peers' backup must not become a member through a new group either.</summary>
+    internal bool MayBeFounder(long nowNs) => _rows is not [] || (!WasExcluded && nowNs >= LacksBackupUntilNs);
 
     internal bool Contains(uint replica) => _rows.Any(row => row.Replica == replica);
 

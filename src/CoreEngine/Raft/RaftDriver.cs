@@ -353,8 +353,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     private void ReceiveBootstrap(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        // The founders of a grown cluster may all be empty, and hear of it only after opening their groups.
-        if (loop.Shard.Roster is { WasExcluded: true, Rows: [] } && !IsFromFormedGroup(header, body))
+        if (loop.Shard.Roster?.MayBeFounder(loop.Shard.Now) == false && !IsFromFormedGroup(header, body))
         {
             return;
         }

@@ -3,6 +3,7 @@ using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Hosting;
 using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -102,6 +103,26 @@ public sealed class DeadEndTests
         await RestoreWithTenantClosedAsync(site, hosts, replicas: 3);
         site.Troubles = new Troubles(site, hosts, new(1));
         await new Operator(site, new(1)).RunAsync(act);
+        await hosts.SetTenantAsync(isOpen: true);
+        await site.AuditAsync();
+    }
+
+    [SimulatedFact]
+    public async Task A_new_group_does_not_make_a_founder_of_a_replica_that_lacks_the_backup()
+    {
+        var hosts = new HostedDeployment(Parts.Tenant);
+        await using var site = new Site(hosts);
+        await RestoreWithTenantClosedAsync(site, hosts, replicas: 3);
+        await site.KillAsync(1, 2);
+        await site.WipeAsync([3]);
+        hosts.Extend = static it => it.AddLocks("locks");
+
+        await site.StartAsync(1, 2, 3);
+        await Ambient.Delay(10_000);
+
+        await site.UntilUnreadyAsync(3, "restore the same backup");
+        await site.WipeAsync([3], mayLose: false);
+        await site.RestoreAsync(3);
         await hosts.SetTenantAsync(isOpen: true);
         await site.AuditAsync();
     }

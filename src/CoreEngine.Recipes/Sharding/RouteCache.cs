@@ -11,6 +11,10 @@ internal sealed class GroupHosts(IReadOnlyList<uint> replicas, uint self)
 {
     private uint _preferred = replicas.Contains(self) ? self : replicas[(int)(self % (uint)replicas.Count)];
 
+    /// <summary>Where to go on if this replica fails. <see cref="PreferSelf"/> comes more often than a call times out,
+    /// and must not lead every call back to the same silent replica.</summary>
+    private volatile uint _afterRemoteFailure;
+
     internal IReadOnlyList<uint> Replicas => replicas;
 
     internal int Count => replicas.Count;
@@ -20,8 +24,20 @@ internal sealed class GroupHosts(IReadOnlyList<uint> replicas, uint self)
     internal bool Is(IEnumerable<uint> others) => replicas.SequenceEqual(others);
 
     /// <summary>Concurrent failures at one replica skip only that one.</summary>
-    internal void Skip(uint failed) => Interlocked.CompareExchange(
-        ref _preferred, replicas.SkipWhile(replica => replica != failed).Skip(1).FirstOrDefault(replicas[0]), failed);
+    internal void Skip(uint failed)
+    {
+        uint next = replicas.SkipWhile(replica => replica != failed).Skip(1).FirstOrDefault(replicas[0]);
+        if (failed != self)
+        {
+            _afterRemoteFailure = next;
+        }
+        else if (_afterRemoteFailure is not 0 and var remembered && remembered != self)
+        {
+            next = remembered;
+        }
+
+        _ = Interlocked.CompareExchange(ref _preferred, next, failed);
+    }
 
     /// <summary>The engine batches what it forwards, which a call to another replica does not.</summary>
     internal void PreferSelf() => Volatile.Write(ref _preferred, self);

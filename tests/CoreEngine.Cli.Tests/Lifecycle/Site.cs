@@ -241,6 +241,11 @@ internal sealed class Site : IAsyncDisposable
             await UntilAsync(async () =>
             {
                 Health health = await Deployment.CheckAsync(id);
+                if (!health.IsReady)
+                {
+                    _unready[id] = Ambient.UtcNow;
+                }
+
                 string advice = Regex.Match(health.Text, "run 'coreengine admin ([^']*)'").Groups[1].Value;
                 if (advice != last.Advice || last.Since == default)
                 {

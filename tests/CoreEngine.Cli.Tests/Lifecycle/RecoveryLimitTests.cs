@@ -31,7 +31,7 @@ public sealed class RecoveryLimitTests
         await hosts.BackUpAsync(1, file);
         await site.WipeAsync(site.Running);
 
-        // The backup has no documents, so their control group forms, and makes all three voters.
+        // The backup has no documents. Their control group would make all three voters if it formed.
         hosts.Extend = static it => it.AddDocument("new");
         site.Configure = it => it with { RestoreFrom = it.Id == 1 ? file : null };
         await site.StartAsync(site.Wanted);
@@ -39,6 +39,7 @@ public sealed class RecoveryLimitTests
 
         bool isTaken = await site.Clients.TryWriteAsync(1, site.Disks[1], Parts.Group);
         site.Require(!isTaken, $"one disk has the group: {await hosts.CheckAsync(1)}, {await hosts.CheckAsync(2)}");
-        Assert.Matches("Degraded.*numbers: .*another feature level or backup", $"{await hosts.CheckAsync(1)}");
+        Assert.Matches("Unhealthy.*numbers: .*another feature level or backup", $"{await hosts.CheckAsync(1)}");
+        await site.UntilUnreadyAsync(2, "restore the same backup");
     }
 }

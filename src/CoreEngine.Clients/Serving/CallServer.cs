@@ -124,7 +124,7 @@ internal sealed class CallServer : ICallServer, IDisposable
     {
         Condition.Stop();
         await _stopping.CancelAsync().ConfigureAwait(false);
-        foreach (ClientSession session in _sessions.OrderBy(static it => it.Key).Select(static it => it.Value))
+        foreach (ClientSession session in Sessions())
         {
             session.Flush();
         }
@@ -134,7 +134,7 @@ internal sealed class CallServer : ICallServer, IDisposable
             await Ambient.Delay(10).ConfigureAwait(false);
         }
 
-        foreach (ClientSession session in _sessions.OrderBy(static it => it.Key).Select(static it => it.Value))
+        foreach (ClientSession session in Sessions())
         {
             session.Abort();
         }
@@ -142,6 +142,10 @@ internal sealed class CallServer : ICallServer, IDisposable
         bool MustWait(TimeSpan waited) =>
             Volatile.Read(ref _running) > 0 ? waited < DrainWait : !_sessions.IsEmpty && waited < MoveWait;
     }
+
+    /// <summary>The dictionary's own ToArray is atomic. OrderBy alone would count first and copy later.</summary>
+    private IEnumerable<ClientSession> Sessions() =>
+        _sessions.ToArray().OrderBy(static it => it.Key).Select(static it => it.Value);
 
     private Reply NotDeployed(Call call)
     {

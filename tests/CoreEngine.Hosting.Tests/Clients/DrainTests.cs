@@ -23,7 +23,7 @@ public sealed class DrainTests
         CallServer server = site.ServerOf(1);
         for (int round = 0; round < 20; round++)
         {
-            Task clients = Task.Run(() => ConnectAndLeaveAsync(server));
+            Task clients = Task.Run(ConnectAndLeaveAsync);
             List<Task> drains = [];
             while (!clients.IsCompleted && drains.Count < 1000)
             {
@@ -36,14 +36,14 @@ public sealed class DrainTests
             await Task.WhenAll([clients, .. drains]);
             Assert.Equal(0, server.Clients);
         }
-    }
 
-    private static async Task ConnectAndLeaveAsync(CallServer server)
-    {
-        SilentStream[] streams = [.. Enumerable.Range(0, 200).Select(static _ => new SilentStream())];
-        Task[] sessions = [.. streams.Select(server.ServeAsync)];
-        Array.ForEach(streams, static it => it.Abort());
-        await Task.WhenAll(sessions);
+        async Task ConnectAndLeaveAsync()
+        {
+            SilentStream[] streams = [.. Enumerable.Range(0, 200).Select(static _ => new SilentStream())];
+            Task[] sessions = [.. streams.Select(server.ServeAsync)];
+            Array.ForEach(streams, static it => it.Abort());
+            await Task.WhenAll(sessions);
+        }
     }
 
     private sealed class SilentStream : IMessageStream<Replies, Calls>

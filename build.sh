@@ -58,8 +58,8 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 configuration=Release
 framework=net10.0
-# The commits of 0.1.0, 0.2.0, 0.3.0, 0.4.0 and 0.5.0.
-releases=(bdaa3b4 d157cc7b 84418fd7 3c79f724 bb79fc27)
+# The commits of 0.1.0, 0.2.0, 0.3.0, 0.4.0, 0.5.0 and 0.6.0.
+releases=(bdaa3b4 d157cc7b 84418fd7 3c79f724 bb79fc27 78b49cf7)
 
 # English output, for the sums below; no build servers that outlive the script and hold its output open.
 export DOTNET_CLI_UI_LANGUAGE=en DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 MSBUILDDISABLENODEREUSE=1

@@ -31,6 +31,7 @@ internal static class Repository
     internal static IReadOnlyList<string> Pages { get; } =
     [
         "README.md",
+        "CHANGELOG.md",
         .. TopFolders.Concat(["docs", "native"]).SelectMany(Files)
             .Where(path => path.EndsWith(".md", StringComparison.Ordinal)),
     ];

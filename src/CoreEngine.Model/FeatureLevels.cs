@@ -6,7 +6,8 @@ namespace CoreEngine.Model;
 /// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
 /// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. Level 5
 /// checks the releases of typed state machines and allows larger key tables. Level 6 stores zones and grid quorums.
-/// Level 7 packs deleted documents' names. A build refuses to open a group whose level it does not support.
+/// Level 7 packs deleted documents' names. Level 8 gives a group a secret for its random values. A build refuses to
+/// open a group whose level it does not support.
 /// </remarks>
 public static class FeatureLevels
 {
@@ -40,6 +41,9 @@ public static class FeatureLevels
     /// enters it, once a shard has a few thousand of them.</summary>
     public const int PackedNames = 7;
 
+    /// <summary>The first level at which a group has a secret for the random values of its commands.</summary>
+    public const int Secrets = 8;
+
     /// <summary>The highest level that this build supports, including levels that groups enter on demand.</summary>
-    public static int Highest => PackedNames;
+    public static int Highest => Secrets;
 }

@@ -37,7 +37,7 @@ public sealed class LevelTests
     }
 
     [Theory]
-    [InlineData(2, FeatureLevels.PackedNames + 1)]
+    [InlineData(2, FeatureLevels.Secrets + 1)]
     [InlineData(3, 0)]
     [InlineData(3, 7)]
     public void AConfiguration_OfALaterLevelIsRefusedAndTold(uint version, int level)

@@ -152,7 +152,7 @@ public static class CoreEngineExtensions
 
     private static HostSettings ReadSettings(IServiceProvider services) => services.Client() is null
         ? HostSettings.Read(
-            new SettingsBinder(services.GetService<IHostEnvironment>()?.ContentRootPath),
+            services.GetService<IHostEnvironment>(),
             services.GetRequiredService<CoreEngineBuilder>(),
             services.GetService<TestReplica>())
         : throw HostRole.NoEngine();

@@ -164,6 +164,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         new PilotedStart(options)
         {
             Wait = settings.LoneStartWait,
+            ContainerRemedy = settings.FormatIfEmpty || settings.IsDevelopment ? null
+                : $"set {settings.Path}:FormatIfEmpty to true",
             Restore = settings.RestoreFrom is null ? null : () => InitializeAsync(settings, options, logger),
             Backups = (
                 settings.Backups?.Directory,

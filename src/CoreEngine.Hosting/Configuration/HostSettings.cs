@@ -9,6 +9,7 @@ using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
 
 namespace CoreEngine.Hosting.Configuration;
 
@@ -63,6 +64,9 @@ internal sealed class HostSettings
 
     internal bool FormatIfEmpty { get; }
 
+    /// <summary>Whether the host's environment is Development.</summary>
+    internal bool IsDevelopment { get; private init; }
+
     internal string? RestoreFrom { get; }
 
     internal ClusterId? RestoreFromCluster { get; }
@@ -92,14 +96,18 @@ internal sealed class HostSettings
     /// <summary>Where each group's keys were loaded from, unless they were given in code.</summary>
     internal Dictionary<GroupKeys, string> KeyDirectories { get; } = [];
 
-    internal static HostSettings Read(SettingsBinder binder, CoreEngineBuilder builder, TestReplica? test)
+    internal static HostSettings Read(IHostEnvironment? environment, CoreEngineBuilder builder, TestReplica? test)
     {
+        var binder = new SettingsBinder(environment?.ContentRootPath);
         (IConfigurationSection section, var configure) = (builder.Section, builder.Configure);
         var reader = new EngineSettings(binder, section);
         EngineOptions engine = test is null ? reader.Read(configure, OwnKeys) : reader.Read(test, configure, OwnKeys);
         bool hasPort = SettingsBinder.IsSet(section.GetSection(HostRole.ClientAddress));
         binder.Require(builder.AllowsClients || !hasPort, section, HostRole.ClientAddress, HostRole.MissingPackage);
-        var settings = new HostSettings(binder, section, engine, test);
+        var settings = new HostSettings(binder, section, engine, test)
+        {
+            IsDevelopment = environment?.IsDevelopment() == true,
+        };
         binder.RequireKnownKeys(section.GetSection(nameof(Groups)), builder.Groups.Keys);
         binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);
         foreach ((string name, var configureGroup) in builder.Groups)

@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Autopilot;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Peers;
 
 namespace CoreEngine.Shards;
@@ -31,6 +32,11 @@ internal sealed class PilotedStart(EngineOptions options)
 
     /// <summary>Where the cluster's backups are kept, if anywhere, and how to start from a given one.</summary>
     internal (string? Directory, Func<string, string> Advice)? Backups { get; init; }
+
+    /// <summary>How to allow data in a container's own layer. Null if it is allowed.</summary>
+    internal string? ContainerRemedy { get; init; } = $"run '{options.FormatCommand}' first";
+
+    internal Func<MountTable> Mounts { get; init; } = MountTable.Read;
 
     /// <summary>Unlike File.Exists, this throws if the directory cannot be read.</summary>
     internal static bool IsFormatted(string directory) =>
@@ -121,6 +127,13 @@ internal sealed class PilotedStart(EngineOptions options)
                 + $"same backup to every machine and {advice(file)}.";
         }
 
+        if (step == StartStep.Form && !isRestored && Backups?.Directory is { Length: > 0 } directory
+            && Mounts().FindUnmounted(directory) is { } point)
+        {
+            return $"Replica {options.Replica} is empty and no member answers. It cannot tell whether the cluster has "
+                + $"run, because {point}, which holds the backups, is not mounted. Start the members, or mount it.";
+        }
+
         return null;
     }
 
@@ -161,6 +174,7 @@ internal sealed class PilotedStart(EngineOptions options)
                 $"Replica {self} is empty, and Replicas is only {layout.Replicas}. Raise Replicas, or stop this one.");
         }
 
+        RequireVolume();
         if (await AnswersAsync(layout.PeerOf(self), HangUpTimeout).ConfigureAwait(false))
         {
             throw new EngineOpenException(
@@ -176,6 +190,25 @@ internal sealed class PilotedStart(EngineOptions options)
 
         await (Restore?.Invoke() ?? Task.CompletedTask).ConfigureAwait(false);
         return found;
+    }
+
+    /// <summary>Without its volume a directory looks empty, and what is written there is lost later.</summary>
+    private void RequireVolume()
+    {
+        MountTable mounts = Mounts();
+        if (mounts.FindUnmounted(options.Directory) is { } point)
+        {
+            throw new EngineOpenException(
+                $"The data directory {options.Directory} is empty, and /etc/fstab lists {point}, which is not "
+                + "mounted. Mount it, or remove that line.");
+        }
+
+        if (ContainerRemedy is not null && mounts.IsInContainerLayer(options.Directory))
+        {
+            throw new EngineOpenException(
+                $"The data directory {options.Directory} is not on a volume, so it would be deleted with the "
+                + $"container. Mount a volume there. For data that may be lost, {ContainerRemedy}.");
+        }
     }
 
     /// <summary>A replica waits for the caller's handshake, whereas a proxy without a target hangs up.</summary>

@@ -1,0 +1,58 @@
+using System;
+using System.IO;
+using System.Linq;
+
+namespace CoreEngine.IO.Ring;
+
+/// <summary>Tells whether a directory is on the volume that was meant for it.</summary>
+/// <param name="Declared">The lines of fstab(5).</param>
+/// <param name="Mounted">The current mounts, in the same format.</param>
+internal sealed record MountTable(string[] Declared, string[] Mounted)
+{
+    /// <summary>The table of this machine. It is empty in a simulation, and on systems without these files.</summary>
+    internal static MountTable Read() => new(Lines("/etc/fstab"), Lines("/proc/self/mounts"));
+
+    /// <summary>The mount point that should hold the directory but is not mounted, if there is one.</summary>
+    internal string? FindUnmounted(string directory)
+    {
+        string? point = Holder(Declared, directory)?.Point;
+        return point?.Length > Holder(Mounted, directory)?.Point.Length ? point : null;
+    }
+
+    /// <summary>Whether the directory is in a container's own layer, which is deleted with the container.</summary>
+    internal bool IsInContainerLayer(string directory) =>
+        Holder(Mounted, directory) is { Point: "/", Type: "overlay" or "fuse.fuse-overlayfs" };
+
+    private static string[] Lines(string path) =>
+        !Ambient.IsSimulated && File.Exists(path) ? File.ReadAllLines(path) : [];
+
+    /// <summary>The deepest mount above the directory. A later one hides an earlier one at the same point.</summary>
+    private static Mount? Holder(string[] table, string directory)
+    {
+        string path = Resolve(Path.GetFullPath(directory)) + "/";
+        return table.Select(static line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
+            .Where(static fields => fields is [[not '#', ..], ['/', ..], _, ..])
+            .Select(static it => new Mount(Normalize(it[1]), it[2]))
+            .Where(mount => path.StartsWith(mount.Point.TrimEnd('/') + "/", StringComparison.Ordinal))
+            .OrderBy(static mount => mount.Point.Length).LastOrDefault();
+    }
+
+    /// <summary>Does not touch the mount point, which would block if its server is down.</summary>
+    private static string Normalize(string point) =>
+        Path.TrimEndingDirectorySeparator(point.Replace(@"\040", " ", StringComparison.Ordinal));
+
+    /// <summary>Follows symbolic links. Unlike realpath(3), it accepts a path that does not exist yet.</summary>
+    private static string Resolve(string path)
+    {
+        path = Path.TrimEndingDirectorySeparator(path);
+        if (Path.GetDirectoryName(path) is not { } parent)
+        {
+            return path;
+        }
+
+        var entry = new DirectoryInfo(Path.Join(Resolve(parent), Path.GetFileName(path)));
+        return entry.LinkTarget is null ? entry.FullName : Resolve(entry.ResolveLinkTarget(true)!.FullName);
+    }
+
+    private sealed record Mount(string Point, string Type);
+}

@@ -125,6 +125,26 @@ public sealed class TransportSecurityTests : IDisposable
     }
 
     [Fact]
+    public async Task Health_names_a_certificate_whose_renewal_is_overdue()
+    {
+        await using Cluster cluster = await OpenAsync(1);
+        DateTimeOffset now = Ambient.UtcNow;
+        Assert.False(IsOverdue(now.AddDays(-1), now.AddHours(12)));
+        Assert.True(IsOverdue(now.AddDays(-1), now.AddHours(2)));
+        Assert.False(IsOverdue(now.AddDays(-1), now.AddDays(20)));
+
+        bool IsOverdue(DateTimeOffset from, DateTimeOffset until)
+        {
+            PemPair pair = _trial.Authority.Issue(Cluster.Id, 1, from, until);
+            File.WriteAllText(_trial.Of(1).CertificateFile, pair.Certificate);
+            File.WriteAllText(_trial.Of(1).KeyFile, pair.Key);
+            _ = cluster.Engine(1).ReloadCredentials();
+            return cluster.Engine(1).Findings.List().Findings.Any(
+                static it => it.Serves && it.Cause?.Contains("expires soon", StringComparison.Ordinal) == true);
+        }
+    }
+
+    [Fact]
     public async Task Without_credentials_there_are_none_to_reload()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

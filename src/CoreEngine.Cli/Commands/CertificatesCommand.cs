@@ -7,7 +7,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine certificates</c>: an authority and certificates for first steps and tests.</summary>
+/// <summary><c>coreengine certificates</c>: an authority and certificates for one cluster.</summary>
 internal static class CertificatesCommand
 {
     private const int ReplicasTop = Limits.ReplicasMax;
@@ -19,7 +19,7 @@ internal static class CertificatesCommand
             Syntax.Required<string>("--cluster", "The cluster's name, or the ID that 'coreengine format' printed.");
         var replicas = Syntax.Option<int>("--replicas", 3, "Issues certificates for replicas 1 to this ID.");
         var directory = Syntax.Option<string>("--out", "certificates", "The output directory, created if missing.");
-        var days = Syntax.Option<int>("--days", 90, "Validity period in days.");
+        var days = Syntax.Option<int>("--days", DaysTop, "Validity period in days. It ends with the CA's at most.");
         var newAuthority = Syntax.Option<bool>(
             "--new-authority",
             "Only creates a new CA and adds it to trust.pem. Later runs issue certificates from it.");
@@ -28,7 +28,7 @@ internal static class CertificatesCommand
             "--client", "Also issues client.pem, for instances without a disk. Later runs renew it.");
         var command = new Command(
             "certificates",
-            "Creates a test CA and a certificate for each replica. Run it again to renew the certificates.")
+            "Creates a CA and a certificate for each replica. Run it again to renew the certificates.")
         {
             cluster, replicas, directory, days, newAuthority, dropOld, client,
         };
@@ -80,22 +80,23 @@ internal static class CertificatesCommand
         }
 
         bool isNew = files.EnsureAuthority(cluster);
+        DateTimeOffset end = default;
         for (uint replica = 1; replica <= replicas; replica++)
         {
-            files.Issue(cluster, replica, life);
+            end = files.Issue(cluster, replica, life);
         }
 
         Console.WriteLine(
             $"{(isNew ? "created a CA and" : "renewed")} the certificates of replicas 1 to {replicas} of cluster "
-            + $"{cluster} in {directory}, valid for {life.TotalDays:0} days");
+            + $"{cluster} in {directory}, valid until {end:u}");
         if (files.Of(PeerName.Client) is var client && (hasClient || File.Exists(client.Certificate)))
         {
-            files.Issue(cluster, PeerName.Client, life);
+            _ = files.Issue(cluster, PeerName.Client, life);
             Console.WriteLine($"issued {client.Certificate} and {client.Key}, which all clients may share");
         }
 
         Console.WriteLine(
-            "for testing only: anyone who can read authority.key can issue certificates that the replicas trust");
+            "keep authority.key off the replicas: anyone who can read it can issue certificates that they trust");
         if (isNew)
         {
             Console.WriteLine();

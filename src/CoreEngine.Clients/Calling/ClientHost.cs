@@ -79,7 +79,8 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
         _hasBeenReady |= Link.HasBeenServed && _keys?.HasLoaded != false;
         string[] causes =
         [
-            .. new[] { _isRunning ? null : HostFindings.NotRunning, Link.Problem }.OfType<string>(),
+            .. new[] { _isRunning ? null : HostFindings.NotRunning, Link.Problem, _credentials?.Problem }
+                .OfType<string>(),
             .. _keys?.HasLoaded == false ? ["the cookie keys have not been loaded"] : (string[])[],
             .. _services.GetKeyedServices<ServiceMonitor>(KeyedService.AnyKey).Select(static it => it.Problem)
                 .OfType<string>(),

@@ -129,6 +129,7 @@ internal sealed class FindingList(
             OfShards(static shard => shard.Loop.Shard.DiskProblem),
             Finding.Local(host.Options.Budget!.Problem),
             new(true, host.Options.Budget.EvictionProblem),
+            new(true, host.CertificateProblem),
             .. Added(),
             new(true, zones.Problem),
             .. down.Select(static it => new Finding(true, $"replica {it.Replica} is unreachable since {it.Since:u}")),

@@ -27,6 +27,9 @@ internal interface IEngineHost
 
     Roster Roster { get; }
 
+    /// <summary>Null unless the certificate is about to expire.</summary>
+    string? CertificateProblem { get; }
+
     ReplicaStanding Standing { get; }
 
     /// <inheritdoc cref="Engine.Members"/>

@@ -94,6 +94,8 @@ internal sealed class EngineHost : IEngineHost
 
     public Roster Roster { get; }
 
+    public string? CertificateProblem => _credentials?.Problem;
+
     public ReplicaStanding Standing { get; }
 
     internal HistoryList Histories { get; }

@@ -7,6 +7,7 @@ using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Tests.Lifecycle;
+using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.DependencyInjection;
@@ -68,6 +69,27 @@ public sealed class RepairTests
         Assert.Equal(ExitCode.Ok, await Program.Main([.. renew, "--new-authority"]));
         Assert.Equal(ExitCode.Ok, await Program.Main(renew));
         Assert.StartsWith(root, await File.ReadAllTextAsync(files.Sub("trust.pem")), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Certificates_last_as_long_as_their_authority_also_when_they_are_renewed()
+    {
+        using var files = new ScratchDirectory();
+        string[] renew = ["certificates", "--cluster", "shop", "--out", files.Path];
+        Assert.Equal(ExitCode.Ok, await Program.Main(renew));
+        Assert.InRange(EndOf("replica-1.pem"), DateTime.Now.AddYears(9), EndOf("authority.pem"));
+
+        using var older = TestAuthority.Create("older", DateTimeOffset.Now.AddDays(-1), DateTimeOffset.Now.AddDays(99));
+        await File.WriteAllTextAsync(files.Sub("authority.pem"), older.RootPem);
+        await File.WriteAllTextAsync(files.Sub("authority.key"), older.RootKeyPem);
+        Assert.Equal(ExitCode.Ok, await Program.Main(renew));
+        Assert.Equal(EndOf("authority.pem"), EndOf("replica-1.pem"));
+
+        DateTime EndOf(string name)
+        {
+            using X509Certificate2 certificate = X509CertificateLoader.LoadCertificateFromFile(files.Sub(name));
+            return certificate.NotAfter;
+        }
     }
 
     [Fact]

@@ -49,6 +49,7 @@ internal static class CredentialReader
             Context = ContextOf(files, leaf, chain),
             Roots = roots,
             NotAfterUtc = end,
+            Lifetime = end - leaf.NotBefore.ToUniversalTime(),
             Text = string.Create(
                 CultureInfo.InvariantCulture,
                 $"{PeerName.Of(cluster, replica)}, serial {leaf.SerialNumber}, issued by {leaf.Issuer}, valid until "

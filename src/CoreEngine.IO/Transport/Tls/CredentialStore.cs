@@ -15,6 +15,8 @@ internal sealed class CredentialStore : IDisposable
     /// <summary>Expiry warnings begin this long before the certificate expires.</summary>
     private static readonly TimeSpan ExpiryWarning = TimeSpan.FromDays(7);
 
+    private static readonly TimeSpan OverdueMax = TimeSpan.FromDays(30);
+
     private static readonly TimeSpan WarnEvery = TimeSpan.FromHours(12);
 
     private readonly CredentialFiles _files;
@@ -57,6 +59,17 @@ internal sealed class CredentialStore : IDisposable
     internal event Action? Changed;
 
     internal Credentials Current => Volatile.Read(ref _current);
+
+    /// <summary>For health: null until the renewal is overdue.</summary>
+    /// <remarks>Automatic renewal commonly begins when a third of the lifetime is left, which is no problem yet.
+    /// </remarks>
+    internal string? Problem => Left < OverdueMax && Left < Current.Lifetime / 6 ? Expiry : null;
+
+    private TimeSpan Left => Current.NotAfterUtc - DateTime.UtcNow;
+
+    private string Expiry =>
+        $"the certificate expires soon or has expired, after which new connections fail: {Current.Text}; renew "
+        + $"{_files.Certificate} and {_files.Key} (no restart is needed)";
 
     /// <summary>Reloads the files now, and returns whether the credentials changed.</summary>
     /// <exception cref="CredentialException">The files are unusable; the old credentials stay.</exception>
@@ -142,12 +155,9 @@ internal sealed class CredentialStore : IDisposable
             _log(LogEvent.CredentialsAtRisk, warning);
         }
 
-        if (Current.NotAfterUtc - DateTime.UtcNow < ExpiryWarning)
+        if (Left < ExpiryWarning || Problem is not null)
         {
-            _log(
-                LogEvent.CredentialsAtRisk,
-                $"the certificate expires soon or has expired, after which new connections fail: {Current.Text}; renew "
-                + $"{_files.Certificate} and {_files.Key} (no restart is needed)");
+            _log(LogEvent.CredentialsAtRisk, Expiry);
         }
     }
 }

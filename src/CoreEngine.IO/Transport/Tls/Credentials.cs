@@ -22,6 +22,8 @@ internal sealed class Credentials
 
     internal required DateTime NotAfterUtc { get; init; }
 
+    internal required TimeSpan Lifetime { get; init; }
+
     /// <summary>The name, serial number, issuer and expiry, for the log.</summary>
     internal required string Text { get; init; }
 

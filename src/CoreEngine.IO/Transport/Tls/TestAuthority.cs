@@ -25,6 +25,8 @@ internal sealed class TestAuthority : IDisposable
     /// <summary>The root's certificate, for trust files.</summary>
     internal string RootPem => _root.ExportCertificatePem() + "\n";
 
+    internal DateTimeOffset End => _root.NotAfter.ToUniversalTime();
+
     internal string RootKeyPem
     {
         get

@@ -1,6 +1,7 @@
 using System;
 using System.Globalization;
 using System.IO;
+using System.Security.Cryptography;
 using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport.Tls;
@@ -56,15 +57,20 @@ internal sealed class TestCertificateFiles(string directory)
     internal void DropOldAuthorities() => Put(Trust, File.ReadAllText(Authority), isSecret: false);
 
     /// <summary>Issues or reissues a replica's certificate.</summary>
-    internal void Issue(ClusterId cluster, uint replica, TimeSpan lifetime)
+    /// <returns>When it expires, which is no later than its CA.</returns>
+    /// <exception cref="CryptographicException">The CA is unreadable or has expired.</exception>
+    internal DateTimeOffset Issue(ClusterId cluster, uint replica, TimeSpan lifetime)
     {
         using var authority = TestAuthority.Load(
             new PemPair(File.ReadAllText(Authority), File.ReadAllText(AuthorityKey)));
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        PemPair pair = authority.Issue(cluster, replica, now - ClockSkew, now + lifetime);
+        DateTimeOffset end = now + lifetime < authority.End ? now + lifetime : authority.End;
+        PemPair pair = authority.End > now ? authority.Issue(cluster, replica, now - ClockSkew, end)
+            : throw new CryptographicException("it has expired, and --new-authority replaces it");
         CredentialFiles files = Of(replica);
         Put(files.Key, pair.Key, isSecret: true);
         Put(files.Certificate, pair.Certificate, isSecret: false);
+        return end;
     }
 
     private void WriteAuthority(ClusterId cluster, string trustedBefore)

@@ -117,25 +117,27 @@ public static class CoreEngineExtensions
 
     /// <summary>Serves the endpoint through which <c>coreengine admin</c> and <c>coreengine backup</c> reach this
     /// replica. Its users can read all data and destroy it. Browsers are refused.</summary>
-    /// <returns>A builder on which to call <c>RequireAuthorization</c>. Without that, or the setting
-    /// <c>AdminTokenFile</c>, starting the host throws an <see cref="InvalidOperationException"/>.</returns>
+    /// <returns>A builder on which to call <c>RequireAuthorization</c> with a policy for operators. Without that, or
+    /// the setting <c>AdminTokenFile</c>, starting the host throws an <see cref="InvalidOperationException"/>.
+    /// </returns>
     /// <exception cref="InvalidOperationException"><see cref="AddCoreEngine"/> was not called.</exception>
     public static IEndpointConventionBuilder MapCoreEngineAdmin(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string prefix = "/coreengine/admin")
     {
         ArgumentNullException.ThrowIfNull(endpoints);
-        EngineService service = endpoints.ServiceProvider.GetService<EngineService>()
+        _ = endpoints.ServiceProvider.GetService<EngineService>()
             ?? throw new InvalidOperationException("Call services.AddCoreEngine before MapCoreEngineAdmin.");
         if (endpoints.ServiceProvider.Client() is not null)
         {
             return endpoints.MapGroup(prefix).MapMethods("/{command}", ["GET", "POST"], HostRole.AnswerNotFoundAsync);
         }
 
-        service.HasAdmin = true;
         var admin = new AdminEndpoint(endpoints.ServiceProvider);
         IEndpointConventionBuilder builder =
             endpoints.MapGroup(prefix).MapMethods("/{command}", ["GET", "POST"], admin.ServeAsync);
-        builder.Finally(admin.Protect);
+        builder.RequireChosenAccess(
+            endpoints.ServiceProvider, nameof(MapCoreEngineAdmin), mayBePublic: false, admin.Remedy);
+        builder.Finally(AdminEndpoint.SkipFallbackPolicy);
         return builder.WithDisplayName("CoreEngine administration");
     }
 

@@ -29,7 +29,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     internal HostedDocument[] Documents { get; private set; } = [];
 
-    internal bool HasAdmin { get; set; }
+    internal bool ChecksEndpoints { get; set; }
 
     internal ShardedStore[] Stores { get; private set; } = [];
 
@@ -67,7 +67,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     /// <summary>Endpoints are built on first use. An unprotected one must stop the start instead.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        _ = HasAdmin ? services.GetRequiredService<EndpointDataSource>().Endpoints : null;
+        _ = ChecksEndpoints ? services.GetRequiredService<EndpointDataSource>().Endpoints : null;
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
         HostSettings settings = services.GetRequiredService<HostSettings>();
         return settings.IsUnderTool ? Task.CompletedTask

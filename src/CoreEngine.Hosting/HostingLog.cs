@@ -62,10 +62,6 @@ internal static partial class HostingLog
     [LoggerMessage(5023, LogLevel.Information, "Saved the scheduled backup {Backup} of {Bytes} bytes.")]
     internal static partial void BackedUp(this ILogger logger, string backup, long bytes);
 
-    [LoggerMessage(5024, LogLevel.Error, "MapCoreEngineAdmin refuses all requests, because its authorization admits "
-        + "every signed-in user. Give RequireAuthorization a policy for operators, or set {Section}:AdminTokenFile.")]
-    internal static partial void AdminOpenToAll(this ILogger logger, string section);
-
     [LoggerMessage(5025, LogLevel.Warning, "A backup has waited {Seconds} seconds for its destination. Check the "
         + "directory or the service that takes the backups.")]
     internal static partial void BackupHangs(this ILogger logger, long seconds);

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting;
 using CoreEngine.IO;
 using CoreEngine.Yjs.Rooms;
 using Microsoft.AspNetCore.Builder;
@@ -30,6 +31,9 @@ public static class YjsExtensions
     /// <param name="endpoints">An application whose services include an <see cref="Engine"/>.</param>
     /// <param name="pattern">A route with the parameter <c>{room}</c>, or <c>{*room}</c> to allow slashes.</param>
     /// <param name="options">Authorization and limits.</param>
+    /// <returns>A builder on which to call <c>RequireAuthorization</c> with a policy that asks for more than a login,
+    /// or <c>AllowAnonymous</c>. Without either, or <see cref="YjsOptions.Authorize"/>, the host does not start.
+    /// </returns>
     /// <exception cref="ArgumentException">The pattern or an option is invalid.</exception>
     /// <exception cref="InvalidOperationException">No engine is registered, or this is the second call.</exception>
     [SuppressMessage("Reliability", "CA2000", Justification = "the server is disposed when the application stops")]
@@ -53,7 +57,12 @@ public static class YjsExtensions
         _ = Task.Run(() => server.Sweeper.RunAsync(stopping));
         IApplicationBuilder pipeline = endpoints.CreateApplicationBuilder().UseWebSockets();
         pipeline.Run(new Admission(server, options).ServeAsync);
-        return endpoints.Map(pattern, pipeline.Build()).WithDisplayName("Yjs");
+        IEndpointConventionBuilder builder = endpoints.Map(pattern, pipeline.Build());
+        builder.RequireChosenAccess(services, nameof(MapYjs), mayBePublic: true, () => options.Authorize is null
+            ? "Set YjsOptions.Authorize to decide who may use each room. Or call RequireAuthorization on its result "
+                + "with a policy for those who may edit every room, or AllowAnonymous to let everyone do so."
+            : null);
+        return builder.WithDisplayName("Yjs");
     }
 
     /// <summary>Reads a room at this replica as one update, which <c>Y.applyUpdate</c> accepts.</summary>

@@ -37,10 +37,9 @@ public sealed class YjsChange(string room, ReadOnlyMemory<byte> update, string? 
 /// <summary>Settings of <see cref="YjsExtensions.MapYjs"/>.</summary>
 public sealed record YjsOptions
 {
-    /// <summary>Decides a request's access to a room, once for each connection. By default every request that reaches
-    /// the endpoint can read and write every room.</summary>
-    public Func<HttpContext, string, ValueTask<YjsAccess>> Authorize { get; init; } =
-        static (_, _) => new(YjsAccess.ReadWrite);
+    /// <summary>Decides a request's access to a room, once for each connection. If it is null, the endpoint needs a
+    /// policy or <c>AllowAnonymous</c>, and every request that passes can read and write every room.</summary>
+    public Func<HttpContext, string, ValueTask<YjsAccess>>? Authorize { get; init; }
 
     /// <summary>Names a connection's user, after <see cref="Authorize"/>. By default it is the name identifier claim,
     /// the <c>sub</c> claim or the identity's name, in that order.</summary>
@@ -80,7 +79,6 @@ public sealed record YjsOptions
 
     internal void Validate()
     {
-        ArgumentNullException.ThrowIfNull(Authorize);
         ArgumentNullException.ThrowIfNull(IdentifyUser);
         ArgumentNullException.ThrowIfNull(AllowedOrigins);
         ArgumentOutOfRangeException.ThrowIfLessThan(Copies, 1);

@@ -1,7 +1,6 @@
 using System;
 using System.IO;
 using System.Net.Http;
-using System.Security.Claims;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
@@ -84,7 +83,7 @@ public sealed class FindingTests
     }
 
     [SimulatedFact]
-    public async Task An_overdue_backup_shows_in_the_status_but_a_mere_login_sees_no_cause()
+    public async Task An_overdue_backup_shows_in_the_status()
     {
         await using HostCluster cluster = Create(1, static it => it.AddGroup<Tally>("tally").ScheduleBackups(
             static schedule => schedule with { Upload = static (_, _) => throw new IOException("secret") }));
@@ -95,26 +94,16 @@ public sealed class FindingTests
         JsonNode status = await GetAsync(cluster, "coreengine/admin/status");
         Assert.Matches("^No good backup .*: secret$", Assert.Single(ProblemsOf(status)));
         Assert.True((bool)status["ready"]!);
-        JsonNode login = await GetAsync(cluster, "login?format=json");
-        Assert.Contains("needs a policy", Assert.Single(ProblemsOf(login["engine"]!)), StringComparison.Ordinal);
-        Assert.DoesNotContain("secret", login.ToJsonString(), StringComparison.Ordinal);
     }
 
     private static HostCluster Create(int size, Action<CoreEngineBuilder> add)
     {
-        var cluster = new HostCluster(size, engine => add(Authorize(engine)))
+        var cluster = new HostCluster(size, add)
         {
             Map = static app =>
             {
-                app.Use(static (context, next) =>
-                {
-                    context.User = new(new ClaimsIdentity("ambient"));
-                    return next(context);
-                });
-                app.UseRouting().UseAuthorization();
                 app.MapCoreEngineAdmin();
                 app.MapCoreEngineDashboard().AllowAnonymous();
-                app.MapCoreEngineDashboard("/login");
             },
         };
         cluster.Settings["AdminTokenFile"] = "token";
@@ -123,12 +112,6 @@ public sealed class FindingTests
         // Only a volume that exists before the engine opens can fill.
         _ = Ambient.IsSimulated ? VolumeOf(cluster) : null;
         return cluster;
-
-        static CoreEngineBuilder Authorize(CoreEngineBuilder engine)
-        {
-            engine.Services.AddAuthorization().AddAuthenticationCore();
-            return engine;
-        }
     }
 
     /// <summary>The dashboard comes first, so that no other report has probed for it.</summary>

@@ -39,7 +39,6 @@ public sealed class ProblemTests
             [error.Message, problem, row.Problem, checks[0].Description, checks[1].Description],
             static text => Assert.Contains(Cause, text, StringComparison.Ordinal));
         Assert.Equal(GroupHealth.Degraded, row.Health);
-        Assert.Equal("hidden", new GroupRow(ledger.Group) { Concealment = "hidden" }.Problem);
         Assert.Contains(1, DegradedGroups());
         await UntilAsync(() => cluster.Log.Any(static line => line.Contains(Cause, StringComparison.Ordinal)));
 

@@ -50,7 +50,7 @@ internal sealed partial class GrowthReplica(IServiceProvider services)
         await using WebApplication app = builder.Build();
         if (words[0] == "rooms")
         {
-            _ = app.MapYjs("/yjs/{room}");
+            _ = app.MapYjs("/yjs/{room}").AllowAnonymous();
         }
 
         await app.StartAsync();

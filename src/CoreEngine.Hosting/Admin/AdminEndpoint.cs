@@ -11,11 +11,9 @@ using CoreEngine.Hosting.Configuration;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using static CoreEngine.Hosting.Admin.AdminCommand;
 
 namespace CoreEngine.Hosting.Admin;
@@ -32,36 +30,19 @@ internal sealed class AdminEndpoint(IServiceProvider services)
 
     private HostSettings Settings => services.GetRequiredService<HostSettings>();
 
-    /// <summary>Throws unless a token or a policy that was chosen for this endpoint protects it. A fallback policy is
-    /// not enough, because it usually admits every customer.</summary>
-    internal void Protect(EndpointBuilder endpoint)
+    /// <summary>Without a policy of its own the endpoint has a token, which takes the fallback's place.</summary>
+    internal static void SkipFallbackPolicy(EndpointBuilder endpoint)
     {
-        bool hasPolicy = endpoint.Metadata.OfType<IAuthorizeData>().Any();
-        string? problem = !hasPolicy ? "it has no authorization"
-            : endpoint.Metadata.OfType<IAllowAnonymous>().Any() ? "AllowAnonymous turns its authorization off"
-            : services.GetService<IAuthorizationService>() is null ? "services.AddAuthorization was not called"
-            : services.GetRequiredService<IOptions<RouteOptions>>().Value.SuppressCheckForUnhandledSecurityMetadata
-            ? "SuppressCheckForUnhandledSecurityMetadata would hide missing authorization middleware"
-            : null;
-        if (problem is not null && Settings.AdminTokenFile is null)
+        if (!endpoint.Metadata.OfType<IAuthorizeData>().Any())
         {
-            throw new InvalidOperationException(
-                $"MapCoreEngineAdmin is not protected: {problem}. Set {Settings.Path}:AdminTokenFile to a file with a "
-                + "random token, or call RequireAuthorization on its result with a policy for operators.");
-        }
-
-        if (Settings.AdminTokenFile is null && !endpoint.Metadata.Any(it => EndpointPolicy.SelectsUsers(it, services)))
-        {
-            _logger.AdminOpenToAll(Settings.Path);
-            endpoint.Metadata.Add(new OpenToAll());
-        }
-
-        if (!hasPolicy)
-        {
-            // The token takes the place of the fallback policy.
             endpoint.Metadata.Add(new AllowAnonymousAttribute());
         }
     }
+
+    /// <summary>How to protect the endpoint; null if a token does.</summary>
+    internal string? Remedy() => Settings.AdminTokenFile is not null ? null
+        : $"Set {Settings.Path}:AdminTokenFile to a file with a random token, or call RequireAuthorization on its "
+            + "result with a policy for operators.";
 
     internal async Task ServeAsync(HttpContext context)
     {
@@ -88,8 +69,6 @@ internal sealed class AdminEndpoint(IServiceProvider services)
         // A page can neither remove nor forge these headers, whatever the application's CORS policy allows.
         bool isBrowser = request.Headers.ContainsKey("Origin") || request.Headers.ContainsKey("Sec-Fetch-Site");
         Require(!isBrowser, 403, "browsers cannot use this endpoint; use 'coreengine admin'");
-        bool isOpenToAll = request.HttpContext.GetEndpoint()?.Metadata.GetMetadata<OpenToAll>() is not null;
-        Require(!isOpenToAll, 403, "this endpoint needs a policy for operators, or AdminTokenFile");
         bool hasToken = HasToken(request);
         request.HttpContext.Response.Headers.WWWAuthenticate = hasToken ? null : Scheme.Trim();
         Require(hasToken, 401, "the token is missing or wrong; pass --token-file or set COREENGINE_TOKEN");
@@ -152,7 +131,4 @@ internal sealed class AdminEndpoint(IServiceProvider services)
             throw new FormatException("the body must be a JSON array of strings", error);
         }
     }
-
-    /// <summary>Marks an endpoint whose authorization admits every signed-in user.</summary>
-    private sealed class OpenToAll;
 }

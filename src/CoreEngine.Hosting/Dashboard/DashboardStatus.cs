@@ -7,12 +7,10 @@ using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Histories;
-using CoreEngine.Hosting.Configuration;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
-using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -25,7 +23,6 @@ internal sealed record DashboardStatus(
 {
     private const int PageSize = 12;
     private const int RangesPerGroupMax = 4;
-    private const string Hidden = "(needs a policy for operators)";
 
     private static readonly TimeSpan ShardTimeout = TimeSpan.FromMilliseconds(500);
 
@@ -38,33 +35,20 @@ internal sealed record DashboardStatus(
     internal static async Task WriteAsync(HttpContext context, Engine engine, ChartHistory history)
     {
         IServiceProvider services = context.RequestServices;
-
-        // Keys and lock names are users' data, and exceptions can quote it. A mere login must not show them.
-        bool showsNames = context.GetEndpoint()!.Metadata
-            .Any(item => item is IAllowAnonymous || EndpointPolicy.SelectsUsers(item, services));
         ReplicaHealth health = await engine.Findings.RecentAsync().ConfigureAwait(false);
-        DashboardStatus status = await ReadAsync(
-            engine, health, showsNames ? services : null, context.Request.Query, history.Points).ConfigureAwait(false);
-        foreach (GroupRow? row in showsNames ? [] : status.Groups.Rows.Append(status.Selected))
-        {
-            row?.Concealment = Hidden;
-        }
-
+        DashboardStatus status = await ReadAsync(engine, health, services, context.Request.Query, history.Points)
+            .ConfigureAwait(false);
         ShardedStore[] stores = services.GetService<EngineService>()?.Stores ?? [];
         using var timeout = new CancellationTokenSource(ShardTimeout, Ambient.Time);
         RecipeRow[] recipes = await Task.WhenAll(
             status.Groups.Rows.Select(row => RecipeRow.ReadAsync(row.Group, services, timeout.Token)))
             .ConfigureAwait(false);
-        status = status with
-        {
-            Ranges = [.. RangesOf(stores, status.Groups).Select(it => showsNames ? it : it with { Range = Hidden })],
-            Recipes = showsNames ? recipes : Array.ConvertAll(recipes, static it => it.WithoutNames(Hidden)),
-        };
+        status = status with { Ranges = [.. RangesOf(stores, status.Groups)], Recipes = recipes };
         await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
     }
 
     internal static async Task<DashboardStatus> ReadAsync(
-        Engine engine, ReplicaHealth health, IServiceProvider? services, IQueryCollection query, ChartPoint[] history,
+        Engine engine, ReplicaHealth health, IServiceProvider services, IQueryCollection query, ChartPoint[] history,
         int pageSize = PageSize)
     {
         GroupRow[] all =
@@ -94,9 +78,9 @@ internal sealed record DashboardStatus(
             engine.Host.Options.Zone,
             health.Zones.Summary,
             standing.Name,
-            services is null && standing.Reason is not null ? Hidden : standing.Reason,
+            standing.Reason,
             health.IsReady,
-            services is null && causes is not [] ? [$"Something needs attention {Hidden}"] : causes);
+            causes);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();

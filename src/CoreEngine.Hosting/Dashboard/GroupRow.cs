@@ -27,9 +27,6 @@ internal sealed class GroupRow
 
     internal Group Group { get; }
 
-    /// <summary>If set, it replaces the texts of faults and problems.</summary>
-    internal string? Concealment { get; set; }
-
     public uint Id => Group.Number;
 
     public string Name => Group.Name;
@@ -67,7 +64,7 @@ internal sealed class GroupRow
         _ => GroupHealth.Stalled,
     };
 
-    public string Problem => (Group.Fault is null && _problems.Count == 0 ? null : Concealment) ?? Group.Fault?.Reason
+    public string Problem => Group.Fault?.Reason
         ?? (Group.HasLeft ? "this replica was removed and receives no more writes; stop it, or add it again" : null)
         ?? string.Join("; ", _problems.Prepend(_progress.Statement).Where(static text => text is not "").Distinct());
 

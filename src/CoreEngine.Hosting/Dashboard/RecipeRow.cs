@@ -32,12 +32,6 @@ internal sealed record RecipeRow(
         return new(group.Name, status, status?.OldestEffectAge.TotalSeconds, keys, locks, consumers, lag);
     }
 
-    internal RecipeRow WithoutNames(string hidden) => this with
-    {
-        Keys = [.. Keys.Select(it => it with { Key = hidden, Parked = it.Parked is null ? null : hidden })],
-        Locks = Locks?.Select(it => it with { Name = it.Name is null ? null : hidden }).ToArray(),
-    };
-
     private static async Task<LockRow[]?> ReadAsync(LockProvider provider, CancellationToken timeout)
     {
         try

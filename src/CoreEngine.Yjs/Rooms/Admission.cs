@@ -98,7 +98,9 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
     {
         long authorized = Ambient.Time.GetTimestamp();
         int hash = HashOf(context.Request);
-        YjsAccess access = await options.Authorize(context, name).ConfigureAwait(false);
+        YjsAccess access = options.Authorize is { } authorize
+            ? await authorize(context, name).ConfigureAwait(false)
+            : YjsAccess.ReadWrite;
         if (access is not (YjsAccess.ReadOnly or YjsAccess.ReadWrite))
         {
             return await DenyAsync(context, hash, $"Access to room '{name}' is denied.").ConfigureAwait(false);

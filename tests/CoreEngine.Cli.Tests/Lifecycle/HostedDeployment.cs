@@ -50,7 +50,7 @@ internal sealed class HostedDeployment : IDeployment
                 app.MapCoreEngineAdmin();
                 if (parts.HasFlag(Parts.Rooms))
                 {
-                    app.MapYjs("/yjs/{room}");
+                    app.MapYjs("/yjs/{room}").AllowAnonymous();
                 }
             },
         };

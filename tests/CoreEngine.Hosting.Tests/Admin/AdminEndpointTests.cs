@@ -156,7 +156,7 @@ public sealed class AdminEndpointTests : IDisposable
     [InlineData("bare")]
     [InlineData("inline")]
     [InlineData("named")]
-    public async Task A_login_alone_admits_nobody(string policy)
+    public async Task A_login_alone_stops_the_start(string policy)
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally").Services
             .AddAuthorization(static all => all.AddPolicy("named", static it => it.RequireAuthenticatedUser()))
@@ -164,20 +164,14 @@ public sealed class AdminEndpointTests : IDisposable
         {
             Map = app =>
             {
-                app.Use(static (context, next) =>
-                {
-                    context.User = new(new ClaimsIdentity([], "ambient"));
-                    return next(context);
-                });
                 app.UseRouting().UseAuthorization();
                 _ = policy == "bare" ? app.MapGroup("").RequireAuthorization().MapCoreEngineAdmin()
                     : policy == "named" ? app.MapCoreEngineAdmin().RequireAuthorization(policy)
                     : app.MapCoreEngineAdmin().RequireAuthorization(static it => it.RequireAuthenticatedUser());
             },
         };
-        await cluster.StartAllAsync();
-        Assert.Equal(403, (await SendAsync(cluster, "backup", "[]")).Status);
-        Assert.Equal(403, (await SendAsync(cluster, "status", null)).Status);
+        Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => cluster.StartAsync(1));
+        Assert.Matches("every signed-in user.*AdminTokenFile", error.Message);
     }
 
     [Fact]

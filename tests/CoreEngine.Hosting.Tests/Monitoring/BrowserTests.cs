@@ -144,7 +144,7 @@ public sealed class BrowserTests : IAsyncLifetime
                 await delay;
                 await next(context);
             });
-            app.MapCoreEngineDashboard();
+            app.MapCoreEngineDashboard().RequireAuthorization(static it => it.RequireRole("operator"));
         });
         await ShowsAsync("#offline", "Access denied");
         (delay, cluster.Role) = (reply.Task, "operator");

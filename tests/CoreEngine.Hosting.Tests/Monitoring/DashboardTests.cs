@@ -2,11 +2,9 @@ using System;
 using System.Linq;
 using System.Net;
 using System.Net.Http;
-using System.Security.Claims;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Recipes;
-using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Sharding;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
@@ -19,50 +17,39 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 /// <summary>Checks the dashboard's access rules and data over HTTP.</summary>
 public sealed class DashboardTests
 {
-    [Fact]
-    public async Task A_login_alone_shows_no_lock_names()
+    [Theory]
+    [InlineData("nothing", "has no authorization")]
+    [InlineData("login", "every signed-in user")]
+    [InlineData("overridden", "AllowAnonymous turns")]
+    public async Task A_page_that_customers_could_open_stops_the_start(string setup, string cause)
     {
-        await using var cluster = new HostCluster(1, static engine => engine.AddLocks().Services
-            .AddAuthorization().AddAuthentication().AddCookie())
+        await using var cluster = new HostCluster(1, static engine => engine.Services
+            .AddAuthorization(static options => options.FallbackPolicy = options.DefaultPolicy))
         {
-            Map = static app =>
+            Map = app => _ = setup switch
             {
-                app.Use(static (context, next) =>
-                {
-                    context.User = new(new ClaimsIdentity([new(ClaimTypes.Role, "operator")], "ambient"));
-                    return next(context);
-                });
-                app.UseRouting().UseAuthorization();
-                app.MapCoreEngineDashboard();
-                app.MapCoreEngineDashboard("/ops").RequireAuthorization(static it => it.RequireRole("operator"));
+                "nothing" => app.MapCoreEngineDashboard(),
+                "login" => app.MapCoreEngineDashboard().RequireAuthorization(),
+                _ => app.MapGroup("/all").AllowAnonymous().MapCoreEngineDashboard().RequireAuthorization("Operators"),
             },
         };
-        await cluster.StartAllAsync();
-        await using var held = await cluster[1].GetRequiredService<LockProvider>().CreateLock("secret").AcquireAsync();
-        using var http = new HttpClient { BaseAddress = cluster.UrlOf(1) };
-        await Polling.UntilAsync(async () => (await GetAsync("ops")).Contains("secret", StringComparison.Ordinal));
-        Assert.DoesNotContain("secret", await GetAsync("coreengine"), StringComparison.Ordinal);
-
-        Task<string> GetAsync(string path) => http.GetStringAsync(new Uri($"{path}?format=json", UriKind.Relative));
+        Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => cluster.StartAsync(1));
+        Assert.Matches($"^MapCoreEngineDashboard .*{cause}.*RequireAuthorization.*AllowAnonymous", error.Message);
     }
 
-    [Theory]
-    [InlineData(false, "200 403 200")]
-    [InlineData(true, "403 403 200")]
-    public async Task The_page_and_its_data_follow_the_applications_authorization(bool hasFallback, string customer)
+    [Fact]
+    public async Task The_page_and_its_data_follow_the_applications_authorization()
     {
         AuthorizationPolicy operators = new AuthorizationPolicyBuilder().RequireRole("operator").Build();
         await using var cluster = new MonitoredCluster(1);
         await cluster.StartAsync();
-        await cluster.ServeAsync(
-            app =>
-            {
-                app.MapCoreEngineDashboard();
-                app.MapGroup("/admin").RequireAuthorization(operators).MapCoreEngineDashboard("/engine");
-                app.MapCoreEngineDashboard("/open").AllowAnonymous();
-            },
-            services => services.AddAuthorizationBuilder().SetFallbackPolicy(hasFallback ? operators : null));
-        (string?, string)[] cases = [(null, "401 401 200"), ("customer", customer), ("operator", "200 200 200")];
+        await cluster.ServeAsync(app =>
+        {
+            app.MapCoreEngineDashboard().RequireAuthorization(operators);
+            app.MapGroup("/admin").RequireAuthorization(operators).MapCoreEngineDashboard("/engine");
+            app.MapGroup("/open").RequireAuthorization().MapCoreEngineDashboard("").AllowAnonymous();
+        });
+        (string?, string)[] cases = [(null, "401 401 200"), ("customer", "403 403 200"), ("operator", "200 200 200")];
         foreach ((string? role, string expected) in cases)
         {
             cluster.Role = role;
@@ -82,7 +69,7 @@ public sealed class DashboardTests
     }
 
     [Fact]
-    public async Task Without_authorization_services_the_page_is_not_served()
+    public async Task An_unprotected_page_also_stops_a_host_that_opens_its_own_engine()
     {
         await using var cluster = new MonitoredCluster(1);
         await cluster.StartAsync();
@@ -92,8 +79,7 @@ public sealed class DashboardTests
         await using WebApplication app = builder.Build();
         app.MapCoreEngineDashboard();
         await app.StartAsync();
-        HttpRequestException error = await Assert.ThrowsAsync<HttpRequestException>(() => StatusAsync(cluster, ""));
-        Assert.Equal(HttpStatusCode.InternalServerError, error.StatusCode);
+        Assert.True(app.Lifetime.ApplicationStopping.IsCancellationRequested);
         await app.StopAsync();
     }
 
@@ -105,7 +91,7 @@ public sealed class DashboardTests
         await cluster.StartAsync();
         Group group = await cluster.OpenAsync("orders");
         await cluster.Engine(1).OpenDocumentAsync("cart", new DocumentOptions { Number = 9 });
-        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard().AllowAnonymous());
         Assert.Equal("Document", (string?)(await StatusAsync(cluster, "filter=CART"))["selected"]!["protocol"]);
         foreach (string query in new[] { "page=-1&group=x", "page=2147483647&group=77", "page=1e99&page=2" })
         {
@@ -125,7 +111,7 @@ public sealed class DashboardTests
         await using var cluster = new MonitoredCluster(3, shards: 2) { Error = "Attempted to divide by zero." };
         await cluster.StartAsync();
         Group group = await cluster.OpenAsync("orders");
-        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard().AllowAnonymous());
         await cluster.UntilAsync(async () => await OverviewAsync() == "1 true true");
         await cluster.UntilAsync(async () => (await StatusAsync(cluster, ""))["engine"] is { } engine
             && (double?)engine["diskLatencyMs"] > 0

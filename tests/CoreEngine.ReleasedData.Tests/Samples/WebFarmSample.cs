@@ -116,7 +116,7 @@ internal static class WebFarmSample
             .AddDistributedCache(options: new() { Timeout = TimeSpan.FromMinutes(1) })
             .AddDataProtectionKeys(configure: static group => group with { Snapshots = new() });
         WebApplication app = builder.Build();
-        app.MapYjs("/{room}");
+        app.MapYjs("/{room}").AllowAnonymous();
         await app.StartAsync();
         await Task.WhenAll(GroupsOf(app).Select(ReadyAsync));
         return app;

@@ -28,7 +28,7 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
 
     internal Action<IServiceCollection>? AddServices { get; init; }
 
-    internal Action<IEndpointConventionBuilder>? ConfigureEndpoint { get; init; }
+    internal Action<IEndpointConventionBuilder> ConfigureEndpoint { get; init; } = static it => it.AllowAnonymous();
 
     internal string Route { get; init; } = "/yjs/{*room}";
 
@@ -78,7 +78,7 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
         app.Urls.Add($"http://{Host(replica)}");
         YjsOptions settings = (options ?? new()) with { Timeouts = Timeouts };
         IEndpointConventionBuilder endpoint = app.MapYjs(Route, settings);
-        ConfigureEndpoint?.Invoke(endpoint);
+        ConfigureEndpoint(endpoint);
         await app.StartAsync();
     }
 

@@ -80,11 +80,22 @@ internal static class ClientLedger
     internal static void RecordRefusal(Mutation mutation, int ledger, ChangeId id, byte code) =>
         mutation.Add(ledger, KeyOf(id), [.. KeyOf(id).AsSpan(sizeof(ulong)), code], mark: 1);
 
-    /// <summary>Why a change in the ledger had no effect; None if it had.</summary>
-    internal static RefusalCode RefusalOf(DotStore store, int ledger, ChangeId id) =>
-        store.First(ledger, KeyOf(id)) is >= 0 and int slot && store.ValueOf(slot) is [.., byte code]
-            ? (RefusalCode)code
+    /// <summary>Why a change in the ledger had no effect; None if it had, and DeltaExpired if that is unknown.
+    /// </summary>
+    internal static RefusalCode RefusalOf(DotStore store, int ledger, ChangeId id)
+    {
+        if (store.First(ledger, KeyOf(id)) is >= 0 and int slot && store.ValueOf(slot) is [.., byte code])
+        {
+            return (RefusalCode)code;
+        }
+
+        // A later change can keep the session through a sweep that evicts this one's refusal. A session that is itself
+        // older than the sweep was recorded after it, with its refusals.
+        ulong forgotten = LastOf(store, ledger, 0);
+        return id.Timestamp <= forgotten && forgotten <= LastOf(store, ledger, id.Writer)
+            ? RefusalCode.DeltaExpired
             : RefusalCode.None;
+    }
 
     private static byte[] KeyOf(ChangeId id)
     {

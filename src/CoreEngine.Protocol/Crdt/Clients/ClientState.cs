@@ -333,7 +333,7 @@ internal sealed class ClientState
         _clock = ulong.Max(_clock, _confirmedTimestamp);
     }
 
-    /// <summary>Removes the changes that the ledger has, and keeps those of them that a replica refused.</summary>
+    /// <summary>Removes the changes that the ledger has, and keeps those that a replica refused, or may have.</summary>
     private void Settle(List<ClientChange> changes)
     {
         DependentMoves? moves = null;

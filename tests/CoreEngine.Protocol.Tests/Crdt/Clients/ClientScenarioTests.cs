@@ -102,6 +102,32 @@ public sealed class ClientScenarioTests
         Assert.Equal(OperationRefusal.None, _replica.Import(first!, null, ImportMode.EvenIfExpired));
     }
 
+    [Theory]
+    [InlineData(20, RefusalCode.CounterOutOfRange)]
+    [InlineData(40, RefusalCode.DeltaExpired)]
+    public void RefusedChange_NeverPassesForApplied_EvenIfItsRecordIsEvicted(int day, RefusalCode expected)
+    {
+        // The session's later change keeps it in the ledger after the refusal has left.
+        _client.Do(Op(Add, Cart, Name(1)));
+        _client.Do(Op(Add, Cart, Name(2)), 15 * DayMs);
+        _replica.Clock = (ulong)(day * DayMs) << 16;
+        byte[] refused = Op(
+            Import, ClientLedger.PathUnder([]), [0, (byte)RefusalCode.CounterOutOfRange],
+            _client.Pending()[0].WithoutSteps().Bytes);
+        Assert.Equal(OperationRefusal.None, _replica.State.Execute(refused, _replica.Clock, new ByteBuffer()));
+        Assert.Equal(OperationRefusal.None, _replica.Import(_client.Pending()[1]));
+        for (int session = 100; session <= 100 + ClientLedger.SweepEvery; session++)
+        {
+            var other = new ClientState("doc", (ulong)session);
+            other.Do(Op(Add, Cart, Name(3)), day * DayMs);
+            Assert.Equal(OperationRefusal.None, _replica.Import(other.Pending()[0]));
+        }
+
+        _client.Pull(_replica);
+        Assert.Equal(0, _client.PendingCount);
+        Assert.Equal(expected, Assert.Single(_client.Refused).Code);
+    }
+
     [Fact]
     public void ChangeBeforeItsPredecessor_IsRefused()
     {

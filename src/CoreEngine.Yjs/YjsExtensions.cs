@@ -96,7 +96,7 @@ public static class YjsExtensions
     }
 
     /// <summary>Stores an update and sends it to the room's clients, as if a client had made it. Creates the room if
-    /// it does not exist. Repeating the call is harmless.</summary>
+    /// it does not exist, also after a deletion. Repeating the call is harmless.</summary>
     /// <param name="engine">An engine for which <see cref="MapYjs"/> was called.</param>
     /// <param name="room">The room's name.</param>
     /// <param name="update">As from <c>Y.encodeStateAsUpdate</c>. It is copied before the call returns.</param>

@@ -17,7 +17,7 @@ public enum YjsAccess
     /// <summary>The client receives edits and shares its presence. It cannot edit or create the room.</summary>
     ReadOnly = 1,
 
-    /// <summary>The client can also edit the room, which is created if it does not exist.</summary>
+    /// <summary>The client can also edit the room, which is created unless it exists or was deleted.</summary>
     ReadWrite = 2,
 }
 

@@ -106,7 +106,9 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return await DenyAsync(context, hash, $"Access to room '{name}' is denied.").ConfigureAwait(false);
         }
 
-        if (await server.OpenAsync(name, access, context.RequestAborted).ConfigureAwait(false) is not { } store)
+        RoomStore? store =
+            await server.OpenAsync(name, access, revives: false, context.RequestAborted).ConfigureAwait(false);
+        if (store is null)
         {
             string path = YjsExtensions.DocumentPrefix + name;
             if (!await server.Engine.Documents.IsDeletedAsync(path, context.RequestAborted).ConfigureAwait(false))

@@ -138,7 +138,7 @@ internal sealed class RoomServer : IDisposable
     /// <summary>Keeps a room loaded during some work, unless a reader would have to create it.</summary>
     internal async Task VisitAsync(string name, YjsAccess access, Func<Room, Task> work)
     {
-        if (await OpenAsync(name, access, default).ConfigureAwait(false) is not { } store)
+        if (await OpenAsync(name, access, revives: true, default).ConfigureAwait(false) is not { } store)
         {
             return;
         }
@@ -191,8 +191,9 @@ internal sealed class RoomServer : IDisposable
 
     internal bool WantsHistory(string name) => Options.KeepDeleted?.Invoke(name) == true;
 
-    /// <summary>Opens a room's document with what reachable peers have. Null if a reader would create it.</summary>
-    internal async Task<RoomStore?> OpenAsync(string name, YjsAccess access, CancellationToken token)
+    /// <summary>Opens a room's document with what reachable peers have. Null if it may not be created.</summary>
+    /// <remarks>A client never revives a deleted room, because it would fill the room from its own copy.</remarks>
+    internal async Task<RoomStore?> OpenAsync(string name, YjsAccess access, bool revives, CancellationToken token)
     {
         string path = YjsExtensions.DocumentPrefix + name;
         if (await TryOpenAsync().ConfigureAwait(false) is { } stale)
@@ -215,9 +216,10 @@ internal sealed class RoomServer : IDisposable
         bool keeps = await RoomStore.KeepsDeletedAsync(document, WantsHistory(name), token).ConfigureAwait(false);
         return new RoomStore(document, () => Telemetry.RewriteDropped(name), keeps);
 
-        async Task<Document?> TryOpenAsync() => access == YjsAccess.ReadWrite
-            ? await Engine.Documents.OpenAsync(path, token).ConfigureAwait(false)
-            : await Engine.Documents.FindAsync(path, token).ConfigureAwait(false);
+        async Task<Document?> TryOpenAsync() =>
+            access != YjsAccess.ReadWrite ? await Engine.Documents.FindAsync(path, token).ConfigureAwait(false)
+            : revives ? await Engine.Documents.OpenAsync(path, token).ConfigureAwait(false)
+            : await Engine.Documents.OpenUnlessDeletedAsync(path, token).ConfigureAwait(false);
     }
 
     /// <summary>Adds a client whose authorization began at a timestamp. An open room keeps its own store.</summary>

@@ -51,6 +51,19 @@ public sealed class DocumentCatalog
             .ConfigureAwait(false);
     }
 
+    /// <summary>Like <see cref="OpenAsync"/>, but returns null instead of creating a deleted document again.</summary>
+    /// <remarks>If this replica has yet to learn of the deletion, the deletion also covers what the call creates.
+    /// </remarks>
+    /// <inheritdoc cref="OpenAsync" path="/exception"/>
+    public async ValueTask<Document?> OpenUnlessDeletedAsync(string name, CancellationToken cancellationToken = default)
+    {
+        byte[] key = KeyOf(name);
+        Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);
+        return await NamedDocuments
+            .TryOpenAsync(partition, name, key, _options.OpenTimeout, revives: false, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
     /// <summary>Opens a document without creating it. Null if it does not exist on this replica.</summary>
     /// <exception cref="ArgumentException">The name is invalid.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time, or has failed.</exception>

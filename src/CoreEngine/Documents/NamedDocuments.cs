@@ -12,10 +12,16 @@ namespace CoreEngine.Documents;
 /// <summary>Creates, finds and deletes the named documents of an open partition. Any thread.</summary>
 internal static class NamedDocuments
 {
+    internal static async ValueTask<Document> OpenAsync(
+        Document partition, string name, byte[] key, TimeSpan timeout, CancellationToken cancellationToken) =>
+        (await TryOpenAsync(partition, name, key, timeout, revives: true, cancellationToken).ConfigureAwait(false))!;
+
     /// <param name="key">The name in UTF-8.</param>
     /// <param name="timeout">How long a creation is retried while the log is overloaded or full.</param>
-    internal static async ValueTask<Document> OpenAsync(
-        Document partition, string name, byte[] key, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <param name="revives">Whether a deleted name is created again. Otherwise it gives null.</param>
+    internal static async ValueTask<Document?> TryOpenAsync(
+        Document partition, string name, byte[] key, TimeSpan timeout, bool revives,
+        CancellationToken cancellationToken)
     {
         TimeSpan pause = partition.Replication.Loop.Shard.Options.Heartbeat;
         TimeSpan waited = TimeSpan.Zero;
@@ -27,9 +33,14 @@ internal static class NamedDocuments
             }
 
             // A packed name looks unused, so the first attempt is too low for it.
-            if (isRetry)
+            if (isRetry || !revives)
             {
                 generation = await GenerationAsync(partition, name, key, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (!revives && generation > 0 && !DocumentDirectory.Exists(generation))
+            {
+                return null;
             }
 
             RequireUnregistered(partition, name);

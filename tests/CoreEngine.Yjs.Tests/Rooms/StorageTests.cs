@@ -172,7 +172,7 @@ public sealed class StorageTests
     }
 
     [Fact]
-    public async Task Deleting_a_room_closes_its_connections_and_a_new_one_starts_empty()
+    public async Task A_deleted_room_closes_its_connections_and_stays_deleted_until_the_server_creates_it()
     {
         await using Site site = await Site.StartAsync();
         Client client = await site.JoinAsync(2);
@@ -180,8 +180,26 @@ public sealed class StorageTests
         await UntilAsync(async () => await site.Engine(1).ReadYjsRoomAsync("room") is { Length: > 2 });
         await site.Engine(1).Documents.DeleteAsync(YjsExtensions.DocumentPrefix + "room");
         Assert.Equal(4404, await client.ClosedAsync());
+        Client returning = await site.ConnectAsync(2);
         Assert.Null(await site.Engine(2).Documents.FindAsync("yjs/room"));
-        Assert.False((await site.JoinAsync(2)).Has(Typing("old")));
+        Assert.Equal(4404, await returning.ReadUntilClosedAsync());
+        await site.Engine(2).ApplyYjsUpdateAsync("room", Typing("new", 2));
+        Client fresh = await site.JoinAsync(2);
+        Assert.Equal((false, true), (fresh.Has(Typing("old")), fresh.Has(Typing("new", 2))));
+    }
+
+    [Fact]
+    public async Task A_replica_that_missed_a_rooms_whole_life_does_not_bring_it_back()
+    {
+        await using Site site = await Site.StartAsync(timeouts: Site.Patient with { CatchUp = Site.Patient.Peer });
+        await Task.WhenAll(site.Replicas.Select(id => site.Engine(id).Documents.ListAsync().AsTask()));
+        await site.StopAsync(3);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("old"));
+        Assert.Equal(1, (await site.Engine(1).Documents.DeleteAsync("yjs/room", copies: 2)).Result);
+        await site.StartAsync(3);
+        Client returning = await site.ConnectAsync(3);
+        Assert.True(await site.Engine(3).Documents.IsDeletedAsync("yjs/room"));
+        Assert.Equal(4404, await returning.ReadUntilClosedAsync());
     }
 
     [Fact]
@@ -230,6 +248,7 @@ public sealed class StorageTests
         await Task.WhenAll(site.Replicas.Select(site.FieldsAsync));
         await site.StopAsync(3);
         await site.Engine(1).Documents.DeleteAsync("yjs/room");
+        await site.FieldsAsync(1);
         Client author = await site.JoinAsync(1);
         byte[] work = Typing(new string('x', 8_000_000));
         await author.UpdateAsync(work);

@@ -41,14 +41,14 @@ public sealed class ReleasedDataTests(SampleProcess program) : IClassFixture<Sam
     [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed sql-scripts documents replay recipes signed-raft hotstuff")]
     [MemberData(nameof(Archives), "versions transactions web-farm zones raised-shards healed")]
-    [MemberData(nameof(Archives), "packed-names tags-and-limits")]
+    [MemberData(nameof(Archives), "packed-names tags-and-limits classes spare-copy")]
     public Task A_crashed_application_opens_with_the_same_state(string archive) =>
         CheckAsync(archive, static () => { });
 
     /// <summary>In a cluster, the other replicas keep their databases.</summary>
     [FakeTimeTheory]
     [Trait("Category", "Slow")]
-    [MemberData(nameof(Archives), "typed sql-scripts hotstuff versions")]
+    [MemberData(nameof(Archives), "typed sql-scripts hotstuff versions classes")]
     public Task A_deleted_database_is_rebuilt_with_the_same_rows(string archive) =>
         CheckAsync(archive, () => Delete("*-1.db*"));
 
@@ -62,7 +62,7 @@ public sealed class ReleasedDataTests(SampleProcess program) : IClassFixture<Sam
 
     [FakeTimeTheory]
     [Trait("Category", "Slow")]
-    [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards packed-names")]
+    [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards packed-names classes")]
     public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, DeleteData);
 
     [FakeTimeTheory]

@@ -8,7 +8,7 @@ name=${1:?name the commit of the release}
 tree=$(cd "${2:?name the checkout of the release}" && pwd)
 shift 2
 [ $# != 0 ] || set -- log snapshot typed sql-scripts documents replay recipes signed-raft hotstuff \
-    versions transactions web-farm zones raised-shards healed packed-names tags-and-limits
+    versions transactions web-farm zones raised-shards healed packed-names tags-and-limits classes spare-copy
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -52,7 +52,7 @@ for sample in "$@"; do
     esac
     run_at "$written" write "$sample" "$data"
     case $sample in
-        typed | documents | recipes | versions | transactions | raised-shards | packed-names)
+        typed | documents | recipes | versions | transactions | raised-shards | packed-names | classes)
             cp -R "$data" "$data.copy"
             run_at "$backed_up" back-up "$sample" "$data.copy"
             cp "$data.copy/backup" "$data"

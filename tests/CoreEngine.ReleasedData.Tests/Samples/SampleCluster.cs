@@ -22,6 +22,10 @@ internal interface ISample
 
     long? MemoryBudgetBytes => null;
 
+    void OnLog(string line)
+    {
+    }
+
     /// <summary>Opens the sample's groups and leaves them open.</summary>
     Task OpenAsync(IReadOnlyList<Replica> replicas);
 
@@ -155,7 +159,11 @@ internal static class SampleCluster
             NamedDocuments = new() { Snapshots = sample.Snapshots },
             MemoryBudgetBytes = sample.MemoryBudgetBytes,
             ProposalTimeout = TimeSpan.FromMinutes(1),
-            Log = line => Console.Error.WriteLine($"{self.Replica}: {line}"),
+            Log = line =>
+            {
+                Console.Error.WriteLine($"{self.Replica}: {line}");
+                sample.OnLog(line);
+            },
         });
     }
 }

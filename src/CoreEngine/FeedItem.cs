@@ -7,8 +7,8 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
 
-/// <summary>An item of a change feed: a command that the state machine saw, or a snapshot that replaces all earlier
-/// items. Only <see cref="Group.ReadFeedAsync"/> makes valid ones.</summary>
+/// <summary>An item of a change feed: a command, or a snapshot that replaces all earlier items. Only
+/// <c>Group.ReadFeedAsync</c> makes valid ones.</summary>
 public readonly struct FeedItem
 {
     private readonly FeedBatch? _batch;
@@ -22,6 +22,10 @@ public readonly struct FeedItem
 
     /// <summary>The command as it was proposed; empty for a snapshot. The memory is never reused.</summary>
     public ReadOnlyMemory<byte> Command => _content is null ? _batch!.CommandAt(_slot) : _content as byte[];
+
+    /// <summary>Applied, unless the feed includes rejected commands. It can then be Rejected, or Unknown if this
+    /// replica has no record of the outcome.</summary>
+    public CommandStatus Status => Stream is null ? _batch!.StatusAt(_slot) : CommandStatus.Applied;
 
     /// <summary>Null for a command. Otherwise the bytes that <see cref="ISnapshot.WriteAsync"/> wrote, which can be
     /// passed to <see cref="IStateMachine.RestoreAsync"/>. Read them before asking for the next item.</summary>
@@ -39,8 +43,7 @@ public readonly struct FeedItem
     public DateTimeOffset Timestamp =>
         DateTimeOffset.FromUnixTimeMilliseconds((long)HybridClock.MillisecondsOf(Stamp));
 
-    /// <summary>Store this with the item's effect, and pass it to <see cref="Group.ReadFeedAsync"/> to resume.
-    /// </summary>
+    /// <summary>Store this with the item's effect, and pass it to <c>Group.ReadFeedAsync</c> to resume.</summary>
     public FeedPosition Position => Stream is { } stream
         ? stream.Origin.PositionOf(stream.Manifest.Term, Index, stamp: null)
         : _batch!.Origin.PositionOf(RecordHeader.TermOf(Record), Index, Stamp);

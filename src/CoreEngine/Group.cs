@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -417,7 +418,8 @@ public sealed partial class Group
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
         GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: true, isPrivate: true, cancellationToken);
 
-    /// <summary>Reads the commands that the state machine has applied, in order and once each.</summary>
+    /// <summary>Reads the commands that the state machine has applied, in order and once each. Those that it
+    /// rejected are omitted.</summary>
     /// <param name="after">The last item that the consumer has, from any replica. The default is the start.</param>
     /// <param name="follow">Whether to wait for new commands. If false, the feed ends once it has passed the commit
     /// index that this replica knew when the enumeration began.</param>
@@ -432,6 +434,20 @@ public sealed partial class Group
     public IAsyncEnumerable<FeedItem> ReadFeedAsync(
         FeedPosition after = default, bool follow = true, CancellationToken cancellationToken = default) =>
         new FeedEnumerable(this, GroupFeed.Open(_runtime), after, follow, cancellationToken);
+
+    /// <summary>Reads the feed, optionally with the commands that the state machine rejected.</summary>
+    /// <param name="after">The last item that the consumer has, or <c>default</c> for the start.</param>
+    /// <param name="follow">Whether to wait for new commands.</param>
+    /// <param name="includeRejected">If true, check each item's <see cref="FeedItem.Status"/>.</param>
+    /// <param name="cancellationToken">Ends the enumeration.</param>
+    /// <inheritdoc cref="ReadFeedAsync(FeedPosition, bool, CancellationToken)"/>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "calls that fit the released overload still choose it")]
+    public IAsyncEnumerable<FeedItem> ReadFeedAsync(
+        FeedPosition after, bool follow, bool includeRejected, CancellationToken cancellationToken = default) =>
+        new FeedEnumerable(this, GroupFeed.Open(_runtime), after, follow, cancellationToken)
+        {
+            IncludesRejected = includeRejected,
+        };
 
     /// <summary>Returns whether this replica's log still has all entries after an index.</summary>
     /// <param name="index">The last index that the caller has.</param>

@@ -9,10 +9,14 @@ public readonly ref struct ReplyWriter
 {
     private readonly ReplyBuffer? _buffer;
 
-    internal ReplyWriter(ReplyBuffer? buffer) => _buffer = buffer;
+    internal ReplyWriter(ReplyBuffer buffer, bool isWanted)
+    {
+        _buffer = buffer;
+        IsWanted = isWanted;
+    }
 
     /// <summary>Whether replies are needed on this replica. If false, you can skip building them.</summary>
-    public bool IsWanted => _buffer is not null;
+    public bool IsWanted { get; }
 
     /// <summary>
     /// Sets the reply of one entry. Entries without a call get an empty reply. A second call for an entry replaces its
@@ -20,5 +24,20 @@ public readonly ref struct ReplyWriter
     /// </summary>
     /// <param name="bytes">Copied. A reply of more than <see cref="Limits.ReplyBytesMax"/> bytes is discarded: the
     /// command is still committed, and its receipt has <see cref="Receipt.IsReplyTooLarge"/> set.</param>
-    public void Reply(in CommittedEntry entry, ReadOnlySpan<byte> bytes) => _buffer?.Add(entry.Index, bytes);
+    public void Reply(in CommittedEntry entry, ReadOnlySpan<byte> bytes)
+    {
+        if (IsWanted)
+        {
+            _buffer!.Add(entry.Index, bytes);
+        }
+    }
+
+    /// <summary>Keeps a rejection even if no caller wants it, because the change feed needs it.</summary>
+    internal void ReplyTyped(in CommittedEntry entry, ReadOnlySpan<byte> bytes)
+    {
+        if (IsWanted || ReplyBuffer.IsRejection(bytes))
+        {
+            _buffer?.Add(entry.Index, bytes);
+        }
+    }
 }

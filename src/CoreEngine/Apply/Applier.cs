@@ -70,6 +70,9 @@ internal sealed class Applier(
     /// <summary>Deduplicates commands before the state machine sees them.</summary>
     internal SessionStage Sessions { get; } = new();
 
+    /// <summary>For the change feed. Null unless the state machine is typed, because no other can reject.</summary>
+    internal IndexRuns? Rejected { get; } = group.Machine is ITypedMachine ? new() : null;
+
     /// <summary>Null unless the state machine has its own storage.</summary>
     internal PersistentStore? Store { get; } = group.Machine is IPersistentStateMachine own ? new(group, own) : null;
 
@@ -197,6 +200,7 @@ internal sealed class Applier(
     {
         Observer.Restored();
         Sessions.Suppressed.Reset(index);
+        Rejected?.Reset(index);
         Completer.EndUnknown(index);
     }
 
@@ -461,6 +465,12 @@ internal sealed class Applier(
         group.Core.Applied(last, group.Outputs);
         shard.Counters.Applied += _count;
         Sessions.RecordSuppressed(group.Frontiers.Trimmed);
+        if (Rejected is not null)
+        {
+            Store?.ForgetUnmarked(Rejected);
+            _memory!.Replies.RecordRejections(Rejected, group.Frontiers.Trimmed);
+        }
+
         Outcomes?.Add(ulong.Max(_first, ResumeIndex + 1), last, _memory!.Replies);
         Snapshots.Applied(records);
         Completer.Complete(records, last, _memory!.Replies);

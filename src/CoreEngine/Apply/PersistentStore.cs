@@ -41,7 +41,11 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     private readonly CancellationTokenSource _stopped = new();
     private readonly Queue<ProgressRecord> _page = new();
     private readonly List<PersistentCommand>? _borrowed = machine is IBorrowsCommands ? [] : null;
+    private readonly bool _isTyped = machine is ITypedMachine;
     private bool _isPartlyRestored;
+
+    /// <summary>The batch's last entry that was replayed from a record that does not mark rejections, or 0.</summary>
+    private ulong _unmarked;
 
     /// <summary>A restore has returned. It is recorded only after the snapshot and digest have been verified.</summary>
     private bool _isRestored;
@@ -125,6 +129,16 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
             await work.ConfigureAwait(false);
             sessions.EndRun(replies);
             log = log[length..];
+        }
+    }
+
+    /// <summary>The shard's thread, after a batch: outcomes that the database has not stored are unknown.</summary>
+    internal void ForgetUnmarked(IndexRuns rejected)
+    {
+        if (_unmarked > 0)
+        {
+            rejected.Reset(_unmarked);
+            _unmarked = 0;
         }
     }
 
@@ -226,6 +240,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
                     + "directory was rolled back or the group was created again");
             }
 
+            _unmarked = record.MarksRejections ? _unmarked : index;
             if (index == record.Last)
             {
                 _ = _page.Dequeue();
@@ -250,11 +265,13 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
         // Deleting the records of a whole trimmed log in one transaction would hold up its commands for seconds.
         ulong keepFrom = ulong.Min(_keepFrom, (_pruned ?? _keepFrom) + PruneEntries + (2 * (ulong)run.Count));
-        return new PersistentBatch(commands, last, keepFrom, replies, () => ProgressRecord.Encode(
-            _owner, first, last, isRestoring: false, ProgressRecord.EncodeEntries(log.Span, sessions, replies)))
+        return new PersistentBatch(commands, last, keepFrom, replies, Encode) { Rise = rise };
+
+        byte[] Encode()
         {
-            Rise = rise,
-        };
+            ReadOnlySpan<byte> entries = ProgressRecord.EncodeEntries(log.Span, sessions, replies, _isTyped);
+            return ProgressRecord.Encode(_owner, first, last, isRestoring: false, entries, marksRejections: _isTyped);
+        }
     }
 
     private ValueTask MarkAsync(ulong index, bool isRestoring)

@@ -9,8 +9,9 @@ namespace CoreEngine.Apply;
 
 /// <summary>Writes and reads what a persistent state machine stores with each transaction.</summary>
 /// <remarks>
-/// Little endian: <c>u32 crc | u16 version | u16 isRestoring | cluster | u64 group | u64 first | u64 last</c>, then for
-/// each log entry <c>u32 fingerprint | i32 replyLength | reply</c>. Only replies for the session table are included.
+/// Little endian: <c>u32 crc | u16 version | u8 isRestoring | u8 marksRejections | cluster | u64 group | u64 first |
+/// u64 last</c>, then for each log entry <c>u32 fingerprint | i32 replyLength | reply</c>. Only replies for the session
+/// table are included, and the status byte of a rejection.
 /// </remarks>
 internal sealed class ProgressRecord
 {
@@ -35,6 +36,9 @@ internal sealed class ProgressRecord
     /// <summary>A restore began after this record, so the database's content is unknown.</summary>
     internal bool IsRestoring => _bytes[6] != 0;
 
+    /// <summary>False if the state machine was not typed, or ran in 0.6.0 or earlier.</summary>
+    internal bool MarksRejections => _bytes[7] != 0;
+
     internal (ClusterId Cluster, ulong Group) Owner =>
         (ClusterId.Read(_bytes.AsSpan(8)), BinaryPrimitives.ReadUInt64LittleEndian(_bytes.AsSpan(24)));
 
@@ -44,11 +48,17 @@ internal sealed class ProgressRecord
     internal ulong Last => BinaryPrimitives.ReadUInt64LittleEndian(_bytes.AsSpan(40));
 
     internal static byte[] Encode(
-        (ClusterId Cluster, ulong Group) owner, ulong first, ulong last, bool isRestoring, ReadOnlySpan<byte> entries)
+        (ClusterId Cluster, ulong Group) owner,
+        ulong first,
+        ulong last,
+        bool isRestoring,
+        ReadOnlySpan<byte> entries,
+        bool marksRejections = false)
     {
         byte[] bytes = new byte[HeaderBytes + entries.Length];
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), Version);
         bytes[6] = isRestoring ? (byte)1 : (byte)0;
+        bytes[7] = marksRejections ? (byte)1 : (byte)0;
         owner.Cluster.Write(bytes.AsSpan(8));
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(24), owner.Group);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(32), first);
@@ -59,14 +69,18 @@ internal sealed class ProgressRecord
     }
 
     /// <returns>Valid until this thread's next call.</returns>
-    internal static ReadOnlySpan<byte> EncodeEntries(ReadOnlySpan<byte> log, SessionStage sessions, ReplyBuffer replies)
+    internal static ReadOnlySpan<byte> EncodeEntries(
+        ReadOnlySpan<byte> log, SessionStage sessions, ReplyBuffer replies, bool marksRejections)
     {
         ArrayBufferWriter<byte> target = _entries?.Capacity <= Limits.ReplyBytesMax ? _entries : _entries = new();
         target.ResetWrittenCount();
         for (; !log.IsEmpty; log = log[RecordHeader.SizeAt(log, out _)..])
         {
             ulong index = RecordHeader.IndexOf(log);
-            ReadOnlySpan<byte> reply = sessions.TryFind(index, out _) ? replies.Take(index) : default;
+            ReadOnlySpan<byte> reply = replies.Take(index);
+            reply = sessions.TryFind(index, out _) ? reply
+                : marksRejections && ReplyBuffer.IsRejection(reply) ? reply[..1]
+                : default;
             Span<byte> fields = target.GetSpan(EntryBytes);
             BinaryPrimitives.WriteUInt32LittleEndian(fields, Fingerprint(log));
             BinaryPrimitives.WriteInt32LittleEndian(fields[4..], replies.IsTooLarge(index) ? TooLarge : reply.Length);

@@ -19,6 +19,9 @@ internal sealed class ReplyBuffer
     /// <summary>Whether any reply of the batch was discarded for its size.</summary>
     internal bool HasTooLarge { get; private set; }
 
+    /// <summary>Only for the reply of a typed state machine, which begins with its status.</summary>
+    internal static bool IsRejection(ReadOnlySpan<byte> reply) => reply is [(byte)CommandStatus.Rejected, ..];
+
     internal void Clear()
     {
         HasTooLarge = false;
@@ -63,6 +66,18 @@ internal sealed class ReplyBuffer
         : default;
 
     internal bool IsTooLarge(ulong index) => HasTooLarge && Seek(index) && _entries[_next].Offset == TooLarge;
+
+    /// <summary>Adds the entries that a typed state machine rejected.</summary>
+    internal void RecordRejections(IndexRuns rejected, ulong trimmed)
+    {
+        foreach ((ulong index, int offset, int length) in _entries.AsSpan(0, _count))
+        {
+            if (length > 0 && IsRejection(_bytes.AsSpan(offset, length)) && index > rejected.KnownAfter)
+            {
+                rejected.Add(index, trimmed);
+            }
+        }
+    }
 
     private void Put(ulong index, int offset, int length)
     {

@@ -57,8 +57,9 @@ internal sealed class SessionStage
     /// <summary>Set once, if the state machine is typed.</summary>
     internal RewrittenCommands? Rewritten { get; set; }
 
-    /// <summary>For the change feed. Unlike the rest, it belongs to the shard's thread.</summary>
-    internal SuppressedEntries Suppressed => field ??= new();
+    /// <summary>The commands that were hidden from the state machine. Unlike the rest, it belongs to the shard's
+    /// thread.</summary>
+    internal IndexRuns Suppressed => field ??= new();
 
     /// <summary>The table as a snapshot carries it; null while the group has never had a session.</summary>
     internal SessionSection? Capture() => _table is null ? null : new(_table, IsStrict ? RepliesKeptAfter : null);
@@ -95,7 +96,7 @@ internal sealed class SessionStage
         BeginBatch(progress);
         if (plain > 0)
         {
-            var all = new ReplyWriter(wanted ? replies : null);
+            var all = new ReplyWriter(replies, wanted);
             machine.Apply(new CommittedBatch(records, RecordHeader.IndexOf(records), plain, progress), ref all);
             return;
         }
@@ -103,7 +104,7 @@ internal sealed class SessionStage
         while (!records.IsEmpty)
         {
             CommittedBatch run = BeginRun(records, progress, out int length, out bool needsReplies);
-            var writer = new ReplyWriter(wanted || needsReplies ? replies : null);
+            var writer = new ReplyWriter(replies, wanted || needsReplies);
             machine.Apply(run, ref writer);
             EndRun(replies);
             records = records[length..];

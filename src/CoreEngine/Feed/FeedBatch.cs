@@ -12,12 +12,16 @@ namespace CoreEngine.Feed;
 /// <param name="Record">The offset of its record.</param>
 /// <param name="Start">The offset of the command.</param>
 /// <param name="Length">Its length, or <see cref="Compressed"/> or <see cref="Unknown"/>.</param>
-internal readonly record struct FeedSlot(int Record, int Start, int Length)
+/// <param name="Status">Applied, Rejected, or Unknown if this replica has no record of which.</param>
+internal readonly record struct FeedSlot(int Record, int Start, int Length, CommandStatus Status)
 {
     internal const int Compressed = -1;
 
     /// <summary>It is no longer known whether the state machine saw the command.</summary>
     internal const int Unknown = -2;
+
+    /// <summary>Every consumer gets the command, straight from the record.</summary>
+    internal bool IsPlain => Length >= 0 && Status == CommandStatus.Applied;
 }
 
 /// <summary>An immutable copy of consecutive applied records, shared by any number of consumers.</summary>
@@ -28,16 +32,17 @@ internal sealed class FeedBatch
     internal const int BytesMax = 64 * 1024;
 
     private readonly byte[] _records;
-    private readonly ulong[] _suppressed;
-    private readonly ulong _knownAfter;
+    private readonly IndexRunsCopy _suppressed;
+    private readonly IndexRunsCopy _rejected;
     private FeedSlot[]? _slots;
 
-    internal FeedBatch(ReadOnlySpan<byte> records, ulong last, SuppressedEntries suppressed, FeedOrigin origin)
+    internal FeedBatch(ReadOnlySpan<byte> records, ulong last, Applier applier, FeedOrigin origin)
     {
         _records = GC.AllocateUninitializedArray<byte>(records.Length);
         records.CopyTo(_records);
         (First, Last, Origin) = (RecordHeader.IndexOf(records), last, origin);
-        (_suppressed, _knownAfter) = (suppressed.Within(First, last), suppressed.KnownAfter);
+        _suppressed = applier.Sessions.Suppressed.Copy(First, last);
+        _rejected = applier.Rejected?.Copy(First, last) ?? default;
     }
 
     internal ulong First { get; }
@@ -63,6 +68,8 @@ internal sealed class FeedBatch
     }
 
     internal ReadOnlySpan<byte> RecordAt(int slot) => _records.AsSpan(_slots![slot].Record);
+
+    internal CommandStatus StatusAt(int slot) => _slots![slot].Status;
 
     internal ReadOnlyMemory<byte> CommandAt(int slot)
     {
@@ -98,7 +105,8 @@ internal sealed class FeedBatch
         {
             if (EntryCodec.TryReadCommand(_records.AsSpan(offset), out size, out ReadOnlySpan<byte> command))
             {
-                found[count++] = new(offset, offset + RecordHeader.Bytes + EntryCodec.StampBytes, command.Length);
+                int start = offset + RecordHeader.Bytes + EntryCodec.StampBytes;
+                found[count++] = new(offset, start, command.Length, StatusOf(offset));
             }
             else if (TryShow(offset, out found[count]))
             {
@@ -119,12 +127,21 @@ internal sealed class FeedBatch
         bool isEntry = EntryCodec.TryRead(header, record, out Entry entry);
         Invariant.Holds(isEntry);
         EntryFlags kind = entry.Flags & EntryFlags.Key;
-        int length = kind != EntryFlags.None && header.Index <= _knownAfter ? FeedSlot.Unknown
+        int length = kind != EntryFlags.None && header.Index <= _suppressed.KnownAfter ? FeedSlot.Unknown
             : (entry.Flags & EntryFlags.Packed) != 0 ? FeedSlot.Compressed
             : entry.Payload.Length;
-        slot = new FeedSlot(offset, offset + RecordHeader.Bytes + header.BodyLength - entry.Payload.Length, length);
+        int start = offset + RecordHeader.Bytes + header.BodyLength - entry.Payload.Length;
+        slot = new FeedSlot(offset, start, length, StatusOf(offset));
         return (entry.Flags & EntryFlags.OwnMask) == 0
             && kind != EntryFlags.SessionControl
-            && !SuppressedEntries.Contains(_suppressed, header.Index);
+            && !_suppressed.Contains(header.Index);
+    }
+
+    private CommandStatus StatusOf(int offset)
+    {
+        ulong index = RecordHeader.IndexOf(_records.AsSpan(offset));
+        return index <= _rejected.KnownAfter ? CommandStatus.Unknown
+            : _rejected.Contains(index) ? CommandStatus.Rejected
+            : CommandStatus.Applied;
     }
 }

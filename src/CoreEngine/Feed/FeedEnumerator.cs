@@ -7,10 +7,12 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Feed;
 
-/// <summary>The arguments of <see cref="Group.ReadFeedAsync"/>. Each enumeration starts at the same position.</summary>
+/// <summary>The arguments of <c>Group.ReadFeedAsync</c>. Each enumeration starts at the same position.</summary>
 internal sealed record FeedEnumerable(
     Group Group, GroupFeed Feed, FeedPosition After, bool Follows, CancellationToken Token) : IAsyncEnumerable<FeedItem>
 {
+    internal bool IncludesRejected { get; init; }
+
     public IAsyncEnumerator<FeedItem> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
         new FeedEnumerator(this, cancellationToken);
 }
@@ -51,7 +53,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
     public ValueTask<bool> MoveNextAsync()
     {
         (FeedSlot[] slots, int next) = (_slots, unchecked(_slot + 1));
-        if (next < slots.Length && slots[next].Length >= 0 && _content is null && !Token.IsCancellationRequested)
+        if (next < slots.Length && slots[next].IsPlain && _content is null && !Token.IsCancellationRequested)
         {
             _slot = next;
             return new ValueTask<bool>(true);
@@ -90,7 +92,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
                 return hasItem = await EnterSnapshotAsync(_after + 1).ConfigureAwait(false);
             }
 
-            while (_slot + 1 >= _slots.Length)
+            while (!TryStep())
             {
                 if (_after >= _end)
                 {
@@ -105,9 +107,12 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
                 Enter(batch);
             }
 
-            int length = _slots[++_slot].Length;
-            _content = length == FeedSlot.Compressed ? _batch!.Expand(_slot) : null;
-            return hasItem = length != FeedSlot.Unknown
+            // Only a snapshot is right whether or not such a command took effect.
+            FeedSlot slot = _slots[_slot];
+            bool isKnown = slot.Length != FeedSlot.Unknown
+                && (slot.Status != CommandStatus.Unknown || _source.IncludesRejected);
+            _content = isKnown && slot.Length == FeedSlot.Compressed ? _batch!.Expand(_slot) : null;
+            return hasItem = isKnown
                 || await EnterSnapshotAsync(RecordHeader.IndexOf(_batch!.RecordAt(_slot))).ConfigureAwait(false);
         }
         finally
@@ -117,6 +122,20 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
                 End();
             }
         }
+    }
+
+    /// <summary>Moves to the batch's next command that is not omitted. Returns false if there is none.</summary>
+    private bool TryStep()
+    {
+        while (_slot + 1 < _slots.Length)
+        {
+            if (_slots[++_slot].Status != CommandStatus.Rejected || _source.IncludesRejected)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private void LeaveItem()

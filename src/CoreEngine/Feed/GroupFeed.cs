@@ -312,7 +312,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     private FeedBatch Copy(ReadOnlySpan<byte> records, ulong last)
     {
         Invariant.Holds(last <= group.Frontiers.Applied);
-        return new FeedBatch(records, last, applier.Sessions.Suppressed, CurrentOrigin);
+        return new FeedBatch(records, last, applier, CurrentOrigin);
     }
 
     private void Serve(bool isWakeDue, FeedLoad? loaded)

@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
+using CoreEngine.Snapshots;
 
 namespace CoreEngine.Maintenance;
 
@@ -112,9 +113,9 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     internal bool HasPassed((long Ns, ulong Lsn) deadline) =>
         loop.Shard.Now >= deadline.Ns || Log.StagedEnd >= deadline.Lsn;
 
-    /// <summary>A trailer shows that the group had a retention, which must last until it is opened again.</summary>
+    /// <summary>A retention that the group had must last until it is opened again.</summary>
     internal bool RetainsWhileClosed(LogIndex.GroupIndex line) =>
-        !Log.IsFull && loop.Shard.Snapshots.Newest(line.Group) is { Trailer.IsEmpty: false };
+        !Log.IsFull && LogRetention.IsWrittenFor(loop.Shard.Snapshots.Newest(line.Group));
 
     /// <summary>Gives the groups that are due after one more segment the time to stagger their snapshots.</summary>
     private void AnticipateSnapshots()

@@ -40,7 +40,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal StateSize Size { get; } = new(group.Machine as ITypedMachine);
 
     /// <summary>Null unless the group retains its log by age or size.</summary>
-    internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier.Sessions);
+    internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier);
 
     /// <summary>A snapshot is being restored, or is about to be.</summary>
     internal bool IsInstalling => _arrived is not null || _restoring is not null;
@@ -291,7 +291,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _schedule = default;
         _taking = new SnapshotTaking(shard, group, applier, Waker(), configuration, Signed)
         {
-            Trailer = Retention?.Capture() ?? default,
+            Trailer = Retention?.Capture() ?? OutcomeTrailer.Capture(applier, group.Frontiers.Trimmed),
         };
         return true;
     }
@@ -427,6 +427,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         applier.Restored(manifest.Index);
         Retention?.Restored(ended.File);
+        OutcomeTrailer.Restore(applier, ended.File);
         return true;
     }
 

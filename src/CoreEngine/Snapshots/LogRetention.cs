@@ -15,7 +15,7 @@ namespace CoreEngine.Snapshots;
 /// <see cref="SnapshotOptions.RetainBytes"/>. Shard's thread only.</summary>
 /// <remarks>A restart replays only the entries after the snapshot. What is known about the retained ones before it is
 /// therefore stored in the snapshot's trailer.</remarks>
-internal sealed class LogRetention(ShardContext shard, GroupContext group, SuppressedEntries suppressed)
+internal sealed class LogRetention(ShardContext shard, GroupContext group, IndexRuns suppressed, IndexRuns? rejected)
 {
     /// <summary>Entries expire in buckets of this fraction of a limit.</summary>
     private const int BucketsPerLimit = 64;
@@ -48,10 +48,14 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
     private long NowMs => shard.WallNs / 1_000_000;
 
     /// <returns>Null if the group retains nothing.</returns>
-    internal static LogRetention? For(ShardContext shard, GroupContext group, SessionStage sessions) =>
+    internal static LogRetention? For(ShardContext shard, GroupContext group, Applier applier) =>
         group.Options.Snapshots is { RetainBytes: 0, RetainFor.Ticks: 0 }
             ? null
-            : new(shard, group, sessions.Suppressed);
+            : new(shard, group, applier.Sessions.Suppressed, applier.Rejected);
+
+    /// <summary>Whether the group had a retention when it took a snapshot.</summary>
+    internal static bool IsWrittenFor(SnapshotFile? file) =>
+        file is { Trailer.IsEmpty: false } && !OutcomeTrailer.Matches(file.Trailer);
 
     /// <summary>The applied index has advanced over these records.</summary>
     internal void Applied(ReadOnlySpan<byte> records)
@@ -114,6 +118,7 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
         }
 
         suppressed.Write(trailer, group.Frontiers.Trimmed);
+        rejected?.Write(trailer, group.Frontiers.Trimmed);
         return trailer.Memory;
     }
 
@@ -126,12 +131,13 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
             return;
         }
 
-        if (!file.Trailer.IsEmpty)
+        if (IsWrittenFor(file))
         {
             group.Report(LogEvent.RetentionShortened, $"the trailer of {file.Name} has an unknown format");
         }
 
         suppressed.Reset(index);
+        rejected?.Reset(index);
         _buckets.Clear();
         Expired = group.Frontiers.Trimmed;
         _bytes = shard.Log.Index.BytesBetween(group.Id, Expired, index);
@@ -164,6 +170,13 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
         }
 
         suppressed.Read(ref reader, index);
+
+        // The trailers of 0.6.0 and earlier end here, which leaves the outcomes up to the snapshot unknown.
+        if (!reader.IsComplete)
+        {
+            (rejected ?? new()).Read(ref reader, index);
+        }
+
         return reader.IsComplete;
     }
 

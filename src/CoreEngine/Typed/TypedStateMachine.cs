@@ -235,7 +235,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         foreach (CommittedEntry entry in batch)
         {
-            replies.Reply(entry, ApplyOne(entry, replies.IsWanted, apply));
+            replies.ReplyTyped(entry, ApplyOne(entry, replies.IsWanted, apply));
         }
     }
 

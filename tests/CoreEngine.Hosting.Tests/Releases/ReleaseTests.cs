@@ -151,7 +151,7 @@ public partial class ReleaseTests
         Assert.Equal(1, (await HostCluster.CommitAsync(group.As<Tally>(), new Add("a"))).Reply.Value);
         Assert.Equal(Outcome.Committed, (await group.ProposeAsync("{"u8)).Outcome);
         Assert.Equal(FeatureLevels.Newest, group.FeatureLevel);
-        FeedItem last = await group.ReadFeedAsync(follow: false).LastAsync();
+        FeedItem last = await group.ReadFeedAsync(default, follow: false, includeRejected: true).LastAsync();
         Assert.Equal("{"u8, last.Command.Span);
     }
 

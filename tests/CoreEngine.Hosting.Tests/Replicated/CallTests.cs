@@ -51,7 +51,7 @@ public sealed class CallTests
         Assert.Equal(409, StatusOf(await two.HoldAsync(7, 1)));
         Assert.Equal(204, StatusOf(await two.JamAsync(false, await two.Group.OpenSessionAsync())));
         Assert.Equal(
-            [600, 1, null],
+            [600, null],
             await two.Group.ReadFeedAsync(follow: false)
                 .Select(it =>
                     Theatre.Methods.Hold.TryRead(it.Command.Span, out var call) ? call.Seconds : (double?)null)

@@ -146,17 +146,17 @@ public sealed class FeedTests
     [Fact]
     public void Suppressed_entries_beyond_the_limit_become_unknown()
     {
-        var suppressed = new SuppressedEntries();
-        const ulong Last = (2 * SuppressedEntries.RunsMax) + 2;
+        var suppressed = new IndexRuns();
+        const ulong Last = (2 * IndexRuns.RunsMax) + 2;
         for (ulong index = 2; index <= Last; index += 2)
         {
             suppressed.Add(index, trimmed: 0);
         }
 
-        Assert.Equal((ulong)SuppressedEntries.RunsMax, suppressed.KnownAfter);
+        Assert.Equal((ulong)IndexRuns.RunsMax, suppressed.KnownAfter);
         ulong[] runs = suppressed.Within(Last - 3, Last);
         Assert.Equal([Last - 2, Last - 1, Last, Last + 1], runs);
-        Assert.True(SuppressedEntries.Contains(runs, Last - 2) && !SuppressedEntries.Contains(runs, Last - 1));
+        Assert.True(IndexRuns.Contains(runs, Last - 2) && !IndexRuns.Contains(runs, Last - 1));
     }
 
     /// <summary>Commits empty, small, compressible and large commands, each twice under its key.</summary>

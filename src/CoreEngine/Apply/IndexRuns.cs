@@ -6,9 +6,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Apply;
 
-/// <summary>The applied commands that sessions and idempotency keys kept from the state machine.</summary>
-/// <remarks>An entry's record does not show this, and the session table forgets it. Shard's thread only.</remarks>
-internal sealed class SuppressedEntries
+/// <summary>The applied entries with an outcome that their records do not show, such as being suppressed or rejected.
+/// </summary>
+/// <remarks>Shard's thread only.</remarks>
+internal sealed class IndexRuns
 {
     /// <summary>Beyond this many runs of consecutive entries, the older half is forgotten.</summary>
     internal const int RunsMax = 512 * 1024;
@@ -87,6 +88,9 @@ internal sealed class SuppressedEntries
         }
     }
 
+    /// <summary>Copies what is known about a range, for any thread.</summary>
+    internal IndexRunsCopy Copy(ulong first, ulong last) => new(Within(first, last), KnownAfter);
+
     private static int CountThrough(ReadOnlySpan<ulong> bounds, ulong index)
     {
         int found = bounds.BinarySearch(index);
@@ -102,4 +106,10 @@ internal sealed class SuppressedEntries
             _bounds.RemoveRange(0, count);
         }
     }
+}
+
+/// <summary>Part of an <see cref="IndexRuns"/>. The default knows every index, and contains none.</summary>
+internal readonly record struct IndexRunsCopy(ulong[]? Bounds, ulong KnownAfter)
+{
+    internal bool Contains(ulong index) => IndexRuns.Contains(Bounds, index);
 }

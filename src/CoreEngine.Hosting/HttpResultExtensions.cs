@@ -50,7 +50,7 @@ public static partial class HttpResultExtensions
     /// 503.</summary>
     public static IResult ToHttpResult<TValue>(this QueryResult<TValue> result)
     {
-        if (!result.Point.IsGranted)
+        if (!result.IsGranted)
         {
             return Problem(result.Point.Refusal.ToString(), StatusOf(result.Point.Refusal));
         }

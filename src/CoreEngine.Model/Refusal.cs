@@ -1,3 +1,4 @@
+using System;
 using System.Globalization;
 
 namespace CoreEngine.Model;
@@ -378,6 +379,16 @@ public readonly record struct Refusal(RefusalCode Code, ulong First = 0, ulong S
     /// <summary>The cause and remedy. The wording may change, so programs should use <see cref="Code"/>.</summary>
     public string Statement =>
         string.Format(CultureInfo.InvariantCulture, RefusalText.StatementOf(this), First, Second);
+
+    /// <summary>Throws unless the code is None, for calls that return only a refusal.</summary>
+    /// <exception cref="InvalidOperationException">The call was refused. The message says why.</exception>
+    public void EnsureSuccess()
+    {
+        if (Code != RefusalCode.None)
+        {
+            throw new InvalidOperationException($"Refused ({this})");
+        }
+    }
 
     /// <summary>Code and statement, or "None".</summary>
     public override string ToString() => Code == RefusalCode.None ? nameof(RefusalCode.None) : $"{Code}: {Statement}";

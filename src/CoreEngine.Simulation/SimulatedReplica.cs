@@ -409,7 +409,8 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         Read read, int floor, long askedNs, ValueTask<QueryResult<int>> pending)
     {
         QueryResult<int> result = await pending.ConfigureAwait(false);
-        world.Trace.Add(world.Now, TraceKind.Read, id, (ulong)result.Value, (ulong)result.Point.Refusal.Code);
+        int count = result.IsGranted ? result.Value : 0;
+        world.Trace.Add(world.Now, TraceKind.Read, id, (ulong)count, (ulong)result.Point.Refusal.Code);
         world.Monitors.ReadEnded(this, read, floor, askedNs, result);
         return result;
     }

@@ -34,15 +34,28 @@ public readonly record struct CallResult
     /// <summary>How the call ended.</summary>
     public CallStatus Status { get; init; }
 
-    /// <summary>The handler's reply, which the caller owns. Empty for any status but
-    /// <see cref="CallStatus.Replied"/>.</summary>
-    public ReadOnlyMemory<byte> Reply { get; init; }
+    /// <summary>The handler's reply, which the caller owns.</summary>
+    /// <exception cref="InvalidOperationException">The status is not Replied. The message says why.</exception>
+    public ReadOnlyMemory<byte> Reply
+    {
+        get => Status == CallStatus.Replied ? field : throw new InvalidOperationException(ToString());
+        init;
+    }
 
     /// <summary>Why there is no reply, or null if there is one.</summary>
     public string? Error { get; init; }
 
     /// <summary>False if the handler did not and will not run, so that any request can be retried safely.</summary>
     public bool MayHaveRun => Status is CallStatus.Unknown or CallStatus.Replied or CallStatus.HandlerFailed;
+
+    /// <summary>Returns this result if the handler replied.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public CallResult EnsureSuccess() =>
+        Status == CallStatus.Replied ? this : throw new InvalidOperationException(ToString());
+
+    /// <summary>Formats the status with the reply's size or the error.</summary>
+    public override string ToString() =>
+        Status == CallStatus.Replied ? $"{Status}: {Reply.Length} bytes" : $"{Status}: {Error}";
 
     internal static CallResult Failure(CallStatus status, string error) => new() { Status = status, Error = error };
 }

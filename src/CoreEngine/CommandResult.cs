@@ -58,6 +58,11 @@ public readonly struct CommandResult<TReply>
     /// <summary>Whether the command had an idempotency key, which makes a retry safe.</summary>
     internal bool HasKey { get; init; }
 
+    /// <summary>Returns this result if the command was applied, as reading <see cref="Reply"/> requires.</summary>
+    /// <exception cref="InvalidOperationException">The status is not Applied. The message says why.</exception>
+    public CommandResult<TReply> EnsureSuccess() =>
+        Status == CommandStatus.Applied ? this : throw new InvalidOperationException(ToString());
+
     /// <summary>Formats the status with the reply or error.</summary>
     public override string ToString() => Status == CommandStatus.Applied ? $"{Status}: {_reply}" : $"{Status}: {Error}";
 }

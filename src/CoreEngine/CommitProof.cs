@@ -13,11 +13,6 @@ using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
-/// <summary>The result of <see cref="Group.GetProofAsync"/>.</summary>
-/// <param name="Proof">The proof, or null if the request was refused.</param>
-/// <param name="Refusal">Why there is no proof.</param>
-public readonly record struct ProofResult(CommitProof? Proof, Refusal Refusal);
-
 /// <summary>Proves offline that a command was committed, and optionally its outcome. Immutable.</summary>
 /// <remarks>Unless it is from <see cref="Group.GetPrivateProofAsync"/>, a proof also reveals the commands that were
 /// hashed together with this one: up to 8 KiB, plus one.</remarks>

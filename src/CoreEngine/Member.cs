@@ -192,4 +192,23 @@ public sealed record MembershipChange
 /// <param name="Outcome">Committed, Refused or Unknown.</param>
 /// <param name="Epoch">The resulting configuration, if committed.</param>
 /// <param name="Refusal">The reason, if refused.</param>
-public readonly record struct MembershipOutcome(Outcome Outcome, ulong Epoch, Refusal Refusal);
+public readonly record struct MembershipOutcome(Outcome Outcome, ulong Epoch, Refusal Refusal)
+{
+    /// <summary>The resulting configuration.</summary>
+    /// <exception cref="InvalidOperationException">The change is not committed. The message says why.</exception>
+    public ulong Epoch { get => Outcome == Outcome.Committed ? field : throw Failure(); init; } = Epoch;
+
+    /// <summary>Returns this result if the change is committed.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public MembershipOutcome EnsureSuccess() => Outcome == Outcome.Committed ? this : throw Failure();
+
+    /// <summary>Formats the outcome with its configuration or reason.</summary>
+    public override string ToString() => Outcome switch
+    {
+        Outcome.Committed => $"Committed as configuration {Epoch}",
+        Outcome.Refused => $"Refused ({Refusal})",
+        _ => "Unknown: not decided in time; it may or may not take effect",
+    };
+
+    private InvalidOperationException Failure() => new(ToString());
+}

@@ -1,7 +1,5 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
-using System.Text;
 using System.Text.Json.Serialization;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -26,10 +24,12 @@ public readonly record struct ReadResult
     public bool IsDegraded => _isDegraded;
 
     /// <summary>The last log index included in the state that was read.</summary>
-    public ulong Index { get; init; }
+    /// <exception cref="InvalidOperationException">The read was refused.</exception>
+    public ulong Index { get => IsGranted ? field : throw Failure(); init; }
 
     /// <summary>Term of the entry at <see cref="Index"/>; 0 before the first one.</summary>
-    public ulong Term { get; init; }
+    /// <exception cref="InvalidOperationException">The read was refused.</exception>
+    public ulong Term { get => IsGranted ? field : throw Failure(); init; }
 
     /// <summary>A token for monotonic reads on any replica. Invalid if the read was refused or the log is
     /// empty.</summary>
@@ -66,24 +66,51 @@ public readonly record struct ReadResult
         init => (_reason, _isDegraded) = value == default ? (Refusal, false) : (value, true);
     }
 
+    /// <summary>Returns this result if the read was granted.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public ReadResult EnsureSuccess() => IsGranted ? this : throw Failure();
+
+    /// <summary>Formats the position and freshness, or the refusal.</summary>
+    public override string ToString() => !IsGranted
+        ? $"Refused ({Refusal})"
+        : $"Granted at index {Index}, {Guarantee}" + (IsDegraded ? $", degraded ({DegradedBy})" : "");
+
     internal static ReadResult Refused(in Refusal refusal) => new() { Refusal = refusal, Guarantee = Guarantee.Bottom };
+
+    private InvalidOperationException Failure() => new(ToString());
 }
 
 /// <summary>A query's value and its freshness.</summary>
 /// <typeparam name="T">The type of the value.</typeparam>
-/// <param name="Point">The read point; when not granted, <paramref name="Value"/> is default.</param>
+/// <param name="Point">The position and freshness of the read, or its refusal.</param>
 /// <param name="Value">The query's result.</param>
 public readonly record struct QueryResult<T>(ReadResult Point, T? Value)
 {
+    /// <summary>False in a <c>default</c> instance, which no query has returned.</summary>
+    private readonly bool _isSet = true;
+    private readonly T? _value = Value;
+
     /// <summary>Whether the query ran. <see cref="Value"/> is then its result, which is null only if the query returned
     /// null.</summary>
     [JsonIgnore]
     [MemberNotNullWhen(true, nameof(Value))]
-    public bool IsGranted => Point.IsGranted;
+    public bool IsGranted => _isSet && Point.IsGranted;
 
-    private bool PrintMembers(StringBuilder builder)
+    /// <summary>The query's result.</summary>
+    /// <exception cref="InvalidOperationException">The query was refused. The message says why.</exception>
+    public T? Value
     {
-        _ = builder.Append(CultureInfo.CurrentCulture, $"Point = {Point}, Value = {Value}");
-        return true;
+        get => IsGranted ? _value : throw Failure();
+        init => (_value, _isSet) = (value, true);
     }
+
+    /// <summary>Returns this result if the query ran.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public QueryResult<T> EnsureSuccess() => IsGranted ? this : throw Failure();
+
+    /// <summary>Formats the value, or the refusal.</summary>
+    public override string ToString() =>
+        IsGranted ? $"Granted: {_value}" : _isSet ? Point.ToString() : "No query has returned this result.";
+
+    private InvalidOperationException Failure() => new(ToString());
 }

@@ -1,3 +1,4 @@
+using System;
 using System.Runtime.InteropServices;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -170,10 +171,25 @@ public readonly record struct Receipt
     public bool IsReplyTooLarge { get; init; }
 
     /// <summary>The full length of the reply, which may exceed the caller's buffer.</summary>
-    public int ReplyLength { get; init; }
+    /// <exception cref="InvalidOperationException">The proposal was refused, its outcome is unknown, or
+    /// <see cref="IsReplyEvicted"/> is set.</exception>
+    public int ReplyLength
+    {
+        get => IsAccepted && !IsReplyEvicted ? WrittenReplyLength : throw Failure();
+        init => WrittenReplyLength = value;
+    }
+
+    /// <summary>0 if there is no reply.</summary>
+    internal int WrittenReplyLength { get; private init; }
+
+    private bool IsAccepted => Outcome is Outcome.Committed or Outcome.Acknowledged;
 
     /// <summary>The durability and storage class, such as quorum/power.</summary>
     private string Level => new Contract { Durability = Durability, Medium = Medium }.ToString();
+
+    /// <summary>Returns this receipt if the proposal is Committed, or Acknowledged as requested.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public Receipt EnsureSuccess() => IsAccepted ? this : throw Failure();
 
     /// <summary>Formats the outcome with its coordinate or reason.</summary>
     public override string ToString() => Outcome switch
@@ -185,6 +201,9 @@ public readonly record struct Receipt
         Outcome.Refused => $"Refused ({Refusal})",
         _ => "Unknown: not decided in time; it may or may not take effect",
     };
+
+    private InvalidOperationException Failure() =>
+        new(IsReplyEvicted && !IsReplyTooLarge ? $"{this}; the reply is no longer cached" : ToString());
 }
 
 /// <summary>Identifies a proposal made by <c>Group.TryPropose</c>.</summary>
@@ -195,7 +214,7 @@ public readonly record struct ProposalTicket(int Slot, uint Generation);
 /// <summary>The reason that a group or shard stopped.</summary>
 /// <param name="Reason">The cause and remedy.</param>
 /// <param name="Cause">The underlying exception, if any.</param>
-public sealed record EngineFault(string Reason, System.Exception? Cause)
+public sealed record EngineFault(string Reason, Exception? Cause)
 {
     /// <summary>The application closed the group or disposed the engine.</summary>
     internal bool IsOrderly { get; init; }
@@ -205,7 +224,7 @@ public sealed record EngineFault(string Reason, System.Exception? Cause)
 }
 
 /// <summary>An engine or group could not be opened.</summary>
-public sealed class EngineOpenException : System.Exception
+public sealed class EngineOpenException : Exception
 {
     /// <summary>Creates the exception without a message.</summary>
     public EngineOpenException()
@@ -219,7 +238,7 @@ public sealed class EngineOpenException : System.Exception
     }
 
     /// <summary>Creates the exception with the exception that led to it.</summary>
-    public EngineOpenException(string message, System.Exception innerException)
+    public EngineOpenException(string message, Exception innerException)
         : base(message, innerException)
     {
     }

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Model;
 
 namespace CoreEngine;
@@ -9,7 +10,11 @@ namespace CoreEngine;
 public readonly record struct TransferResult(uint Leader, ulong Term, Refusal Refusal)
 {
     /// <summary>Whether the transfer succeeded.</summary>
-    public bool IsDone => Refusal.Code == RefusalCode.None;
+    public bool IsDone => Term != 0 && Refusal.Code == RefusalCode.None;
+
+    /// <summary>Returns this result if the transfer succeeded.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public TransferResult EnsureSuccess() => IsDone ? this : throw new InvalidOperationException(ToString());
 
     /// <summary>Formats the leader and any refusal.</summary>
     public override string ToString() => IsDone

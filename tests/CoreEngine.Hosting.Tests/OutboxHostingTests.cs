@@ -37,7 +37,7 @@ public class OutboxHostingTests
             OutboxDispatcher outbox = cluster[1].GetRequiredKeyedService<OutboxDispatcher>("shop");
             await Task.WhenAll(Enumerable.Range(0, 2).Select(
                 _ => HostCluster.CommitAsync(shop, new OutboxCommand<string>("alice"))));
-            await UntilAsync(async () => (await outbox.GetStatusAsync()).Value is { PendingEffects: 0 });
+            await UntilAsync(async () => (await outbox.GetStatusAsync()).ValueOrDefault() is { PendingEffects: 0 });
             Assert.NotNull(((SqlEffectSink)cluster[1].GetRequiredKeyedService<IEffectSink>("shop")).Keys);
             await cluster.StopAsync(1);
         }
@@ -77,7 +77,7 @@ public class OutboxHostingTests
         await connection.OpenAsync();
         await using var create = new SqliteCommand(SqlEffectSink.Schema, connection);
         _ = await create.ExecuteNonQueryAsync();
-        await UntilAsync(async () => (await outbox.GetStatusAsync()).Value is { PendingEffects: 0 });
+        await UntilAsync(async () => (await outbox.GetStatusAsync()).ValueOrDefault() is { PendingEffects: 0 });
 
         Assert.InRange(scopes.Count, 2, int.MaxValue);
         Assert.Distinct(scopes);

@@ -22,7 +22,8 @@ public sealed class SnapshotSpacingTests
         await cache.SetAsync("b", RandomNumberGenerator.GetBytes(3 << 20));
         Group group = cluster[1].GetRequiredKeyedService<Group>("cache");
         ulong filled = group.Frontiers.Applied;
-        await Polling.UntilAsync(async () => (await group.SnapshotAsync()).Index >= filled);
+        await Polling.UntilAsync(async () =>
+            await group.SnapshotAsync() is { IsTaken: true } taken && taken.Index >= filled);
         string[] before = Snapshots();
 
         for (int i = 0; i < 100; i++)

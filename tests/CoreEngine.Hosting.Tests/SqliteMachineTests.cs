@@ -132,7 +132,7 @@ public class SqliteMachineTests
     {
         string? rows = null;
         await UntilAsync(async () => (rows = (await cluster.Group<SqlNotes>(replica)
-            .QueryAsync(static notes => notes.Run("SELECT * FROM notes('tea')"))).Value) is not null);
+            .QueryAsync(static notes => notes.Run("SELECT * FROM notes('tea')"))).ValueOrDefault()) is not null);
         return rows!;
     }
 

@@ -150,8 +150,8 @@ internal sealed class Replica(Engine engine, IGroup<Numbers> numbers, SqlEffectS
 
     private async Task ReportIfDrainedAsync(OutboxDispatcher outbox)
     {
-        if ((await numbers.QueryAsync(machine => machine.State)).Value == _target
-            && (await outbox.GetStatusAsync()).Value is { PendingEffects: 0 } status)
+        if (await numbers.QueryAsync(machine => machine.State) is { IsGranted: true } read && read.Value == _target
+            && await outbox.GetStatusAsync() is { IsGranted: true, Value: { PendingEffects: 0 } status })
         {
             Console.WriteLine($"drained {status.SinkRestores}");
         }

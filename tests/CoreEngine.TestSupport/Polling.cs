@@ -28,6 +28,9 @@ public static class Polling
         }
     }
 
+    /// <summary>For a condition that is polled through refusals.</summary>
+    public static T? ValueOrDefault<T>(this QueryResult<T> read) => read.IsGranted ? read.Value : default;
+
     /// <summary>Throws a <see cref="TimeoutException"/> if the task takes longer, in real or virtual time.</summary>
     public static Task Within(this Task task, TimeSpan timeout) => task.WaitAsync(timeout, Ambient.Time);
 

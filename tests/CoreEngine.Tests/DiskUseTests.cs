@@ -402,7 +402,7 @@ public sealed class DiskUseTests : IDisposable
         for (var watch = Stopwatch.StartNew(); heads.Count == 0 && watch.Elapsed < Cluster.Patience;)
         {
             var read = await group.QueryAsync(static (RecordingMachine m, int _) => m.Heads.ToDictionary(), 0);
-            heads = read.Value ?? [];
+            heads = read.IsGranted ? read.Value : [];
         }
 
         Assert.All(expected, write => Assert.Equal(write.Value, heads[write.Key.Index]));

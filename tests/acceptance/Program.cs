@@ -90,7 +90,8 @@ api.MapGet("/placement", async (Engine engine, HostedDocument hosted, ShardedSto
             Members = group.Members.Members.OrderBy(member => member.Replica)
                 .Select(member => member.Kind == MemberKind.Voter ? $"{member.Replica}" : $"{member.Replica}?"),
         }),
-        Ranges = map.Map.Ranges.Select(range => new { range.Group, Replicas = range.Replicas.Order() }),
+        Ranges = (map.HasMap ? map.Map.Ranges : [])
+            .Select(range => new { range.Group, Replicas = range.Replicas.Order() }),
     });
 });
 

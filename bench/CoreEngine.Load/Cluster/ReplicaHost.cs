@@ -246,8 +246,9 @@ internal sealed class ReplicaHost
         long started = Stopwatch.GetTimestamp();
         SnapshotResult result = await _group.SnapshotAsync();
         double seconds = Stopwatch.GetElapsedTime(started).TotalSeconds;
-        return new ReplicaSnapshot(
-            seconds, result.Bytes, result.Index, result.IsTaken ? null : result.Refusal.ToString());
+        return result.IsTaken
+            ? new ReplicaSnapshot(seconds, result.Bytes, result.Index, null)
+            : new ReplicaSnapshot(seconds, 0, 0, result.Refusal.ToString());
     }
 
     private ReplicaIdle Idle(double seconds, bool collects)
@@ -434,7 +435,7 @@ internal sealed class ReplicaHost
     {
         QueryResult<LedgerState> answer = await group.QueryAsync<LedgerMachine, int, LedgerState>(
             static (machine, _) => machine.State, 0, Read.Local);
-        return answer.Value;
+        return answer.IsGranted ? answer.Value : default;
     }
 
     private static long DurableWritesOf(Engine engine)

@@ -39,7 +39,7 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
         // Waits for the first election, as a readiness probe does.
         foreach (IGroup<Stock> group in _groups)
         {
-            var (read, _) = await group.QueryAsync(static stock => stock.State.Count, default, cancellationToken);
+            var read = (await group.QueryAsync(static stock => stock.State.Count, default, cancellationToken)).Point;
             _firstFailure ??= read.IsGranted ? null : read.Refusal.Statement;
         }
 

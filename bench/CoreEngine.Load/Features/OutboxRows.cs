@@ -99,7 +99,7 @@ internal static class OutboxRows
         {
             OutboxDispatcher[] all =
                 [.. cluster.Groups.Zip(cluster.Engines, (group, engine) => new OutboxDispatcher(engine, group, sink))];
-            while ((await all[0].GetStatusAsync(stop)).Value is not { PendingEffects: 0 })
+            while (await all[0].GetStatusAsync(stop) is not { IsGranted: true, Value.PendingEffects: 0 })
             {
                 await Task.Delay(10, stop);
             }

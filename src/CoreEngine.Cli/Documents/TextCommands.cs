@@ -31,7 +31,8 @@ internal sealed class TextCommands
         Refusal refusal;
         if (editor is null)
         {
-            (editor, _, _, refusal) = await document.Text(key).OpenAsync();
+            Reading<TextEditor> opened = await document.Text(key).OpenAsync();
+            (editor, refusal) = (opened.IsGranted ? opened.Value : null, opened.Refusal);
         }
         else
         {

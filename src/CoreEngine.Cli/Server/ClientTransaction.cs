@@ -211,11 +211,11 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
                     it.Self.ReadAll(machine.Store, it.Permit, it.MayTick),
                 (this, permit, mayTick),
                 Read.Linearizable);
-            if (read.Value.NeedsTick)
+            if (read.IsGranted && read.Value.NeedsTick)
             {
                 await ExpiryTicker.TickAsync(group);
             }
-            else if (read.Value.NeedsPermit)
+            else if (read.IsGranted && read.Value.NeedsPermit)
             {
                 await permit.AcquireAsync();
             }

@@ -97,7 +97,7 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
         Receipt receipt = await connection.Propose(calls, entry.Span, reply);
         bool hasReply = Record(output, receipt);
         Reset();
-        return hasReply ? receipt.ReplyLength : 0;
+        return hasReply ? receipt.WrittenReplyLength : 0;
     }
 
     internal void Dispose()
@@ -137,7 +137,7 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
     {
         if (Record(output, receipt))
         {
-            int length = int.Min(receipt.ReplyLength, KeyValueReply.CommandReplyBytesMax);
+            int length = int.Min(receipt.WrittenReplyLength, KeyValueReply.CommandReplyBytesMax);
             WriteReply(output, _replies.AsSpan(slot * KeyValueReply.CommandReplyBytesMax, length), _codes[slot]);
         }
     }

@@ -87,10 +87,10 @@ internal static class SignatureAdmin
 
         var at = new LineCoordinate(group.Number, 0, 0, index);
         ProofResult result = await (kind == "OUTCOME" ? group.GetOutcomeProofAsync(at) : group.GetProofAsync(at));
-        return result.Proof is not { } proof ? AdminCommand.Refused(result.Refusal) : AdminCommand.Json(writer =>
+        return !result.IsGranted ? AdminCommand.Refused(result.Refusal) : AdminCommand.Json(writer =>
         {
             writer.WriteNumber("index", index);
-            writer.WriteBase64String("base64", proof.ToBytes());
+            writer.WriteBase64String("base64", result.Proof.ToBytes());
         });
     }
 

@@ -76,7 +76,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
             Query = new()
             {
                 IsGranted = result.IsGranted,
-                Result = Bytes.Share(result.Value),
+                Result = Bytes.Share(result.IsGranted ? result.Value : null),
                 Error = result.IsGranted ? "" : $"{result.Point.Refusal}",
                 Evidence = result.Point.ToMessage(),
             },
@@ -110,7 +110,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
             (ulong index, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
             QueryResult<byte[]?> result = await ReadAsync(run, level, budget, default).ConfigureAwait(false);
             TimeSpan pause = AppliedSignal.PauseAfter(start);
-            if (result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
+            if (!result.IsGranted || result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
             {
                 Reply reply = ReplyOf(result);
                 reply.Query?.PauseMs = (uint)pause.TotalMilliseconds;

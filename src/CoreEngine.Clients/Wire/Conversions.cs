@@ -79,7 +79,7 @@ internal static class Conversions
             IsRepeat = receipt.IsRepeat,
             IsReplyEvicted = receipt.IsReplyEvicted,
             IsReplyTooLarge = receipt.IsReplyTooLarge,
-            ReplyLength = receipt.ReplyLength,
+            ReplyLength = receipt.WrittenReplyLength,
         };
     }
 
@@ -110,8 +110,8 @@ internal static class Conversions
         {
             Refusal = read.Refusal.ToMessage(),
             DegradedBy = read.DegradedBy.ToMessage(),
-            Index = read.Index,
-            Term = read.Term,
+            Index = read.IsGranted ? read.Index : 0,
+            Term = read.IsGranted ? read.Term : 0,
             Certificate = QuorumOf(new(
                 proof.Contract, proof.Group, proof.ConfigEpoch, proof.Term, proof.Index, proof.Voters, proof.Stamp)),
             Round = proof.Round,

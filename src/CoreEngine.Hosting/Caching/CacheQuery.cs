@@ -69,8 +69,8 @@ internal sealed class CacheQuery(CacheKey firstKey, int expectedKeys = 1)
 
     private async Task<CacheAnswer> ReadAsync(Group group, Read level, long time, bool isBlocking)
     {
-        (ReadResult point, CacheHit[]? hits) = isBlocking ? Block() : await Query(level).ConfigureAwait(false);
-        return new CacheAnswer(hits, point.Refusal, point.IsDegraded, time);
+        QueryResult<CacheHit[]> hits = isBlocking ? Block() : await Query(level).ConfigureAwait(false);
+        return new CacheAnswer(hits.IsGranted ? hits.Value : null, hits.Point.Refusal, hits.Point.IsDegraded, time);
 
         QueryResult<CacheHit[]> Block() => Ambient.Block(BlockingCall.Start(level, Query));
 

@@ -245,7 +245,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
                 : call.WaitInTermAsync(proposal, group, before.Term);
             await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Receipt? receipt = proposal.IsCompleted ? await proposal.ConfigureAwait(false) : null;
-            if (receipt is { Outcome: Outcome.Committed } committed && committed.ReplyLength == reply.Length)
+            if (receipt is { Outcome: Outcome.Committed } committed && committed.WrittenReplyLength == reply.Length)
             {
                 Volatile.Write(ref _offset, CacheMachine.TimeOf(committed.Stamp) - sentAt);
                 foreach ((int i, Request request) in batch.Index())

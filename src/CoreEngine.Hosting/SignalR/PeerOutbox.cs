@@ -252,13 +252,13 @@ internal sealed class PeerOutbox(
 
     private void Report(Batch batch, CallResult result)
     {
-        bool hasAnswers = result.Reply.Length == batch.Envelopes.Count;
+        bool isDelivered = result.Status == CallStatus.Replied;
+        bool hasAnswers = isDelivered && result.Reply.Length == batch.Envelopes.Count;
         foreach ((int index, TaskCompletionSource<bool?> found) in batch.Questions ?? [])
         {
             found.SetResult(hasAnswers ? result.Reply.Span[index] == 1 : null);
         }
 
-        bool isDelivered = result.Status == CallStatus.Replied;
         if (batch.Messages > 0)
         {
             monitor.Count(isDelivered ? "sent" : "dropped", batch.Messages);

@@ -62,7 +62,7 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
             return Failed(refusal);
         }
 
-        return receipt.Outcome == Outcome.Committed && receipt.ReplyLength == LockReply.Bytes
+        return receipt.Outcome == Outcome.Committed && !receipt.IsReplyEvicted && receipt.ReplyLength == LockReply.Bytes
             ? LockReply.Read(reply)
             : Failed(receipt.Refusal);
     }
@@ -104,7 +104,9 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
             .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
             .ConfigureAwait(false);
         LockReply failure = Failed(list.Point.Refusal);
-        return (list.Value, failure with { Detail = failure.Detail ?? $"Cannot list the locks: {list.Point.Refusal}" });
+        return (
+            list.IsGranted ? list.Value : null,
+            failure with { Detail = failure.Detail ?? $"Cannot list the locks: {list.Point.Refusal}" });
     }
 
     public LockReply TimedOut() => HasEnded ? Failed(default) : new(

@@ -24,6 +24,20 @@ public enum LockRefusal
     Unavailable = 5,
 }
 
+/// <summary>For the calls that return only a <see cref="LockRefusal"/>.</summary>
+public static class LockRefusalExtensions
+{
+    /// <summary>Throws unless the refusal is None.</summary>
+    /// <exception cref="InvalidOperationException">The call was refused. The message says why.</exception>
+    public static void EnsureSuccess(this LockRefusal refusal)
+    {
+        if (refusal != LockRefusal.None)
+        {
+            throw new InvalidOperationException($"Refused ({refusal})");
+        }
+    }
+}
+
 /// <summary>A lock operation was refused. The caller holds nothing and waits in no queue because of it.</summary>
 public sealed class LockRefusedException : Exception
 {

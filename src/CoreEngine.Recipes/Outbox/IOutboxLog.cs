@@ -57,7 +57,7 @@ internal sealed class GroupLog(ClusterId cluster, Group group) : IOutboxLog
         }
 
         ProofResult proven = await group.GetProofAsync(coordinate, cancellationToken).ConfigureAwait(false);
-        return (proven.Proof, proven.Proof is null ? proven.Refusal.ToString() : null);
+        return proven.IsGranted ? (proven.Proof, null) : (null, proven.Refusal.ToString());
     }
 
     private async Task<(OutboxResult Result, LineCoordinate Coordinate)> CommitAsync(

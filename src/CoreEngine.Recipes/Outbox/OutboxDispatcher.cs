@@ -142,13 +142,14 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(key);
         EffectPosition? through = ParseId(throughId);
-        (ReadResult read, (int count, EffectPosition last, ulong rewinds)) = await _group.QueryAsync(
+        QueryResult<(int, EffectPosition, ulong)> read = await _group.QueryAsync(
             machine => machine.Backlog.Read(Find), Read.Linearizable, cancellationToken).ConfigureAwait(false);
+        (int count, EffectPosition last, ulong rewinds) = read.IsGranted ? read.Value : default;
         if (count == 0 || last != (through ?? last))
         {
             return read.IsGranted
                 ? new(CommandStatus.Rejected, "The key has no such pending effect. Check it with ListPendingAsync.")
-                : new(CommandStatus.Refused, read.Refusal.ToString());
+                : new(CommandStatus.Refused, read.Point.Refusal.ToString());
         }
 
         // An acknowledgement without a sink count removes the effects and retains none, in 0.2.0 too.

@@ -39,12 +39,12 @@ internal static class CopyRead
 
         Read level = maxAge == TimeSpan.Zero ? Read.Local : Read.Stale(maxAge);
         QueryResult<KeyState?> read = await port.ReadHostedAsync(call.Group, key, level, token).ConfigureAwait(false);
-        if (read.Value?.Includes(position) != true)
+        if (!read.IsGranted || read.Value?.Includes(position) != true)
         {
             read = await port.ReadHostedAsync(call.Group, key, Read.Linearizable, token).ConfigureAwait(false);
         }
 
-        return read.Value is { } state
+        return read.IsGranted && read.Value is { } state
             ? new GroupReply(GroupOutcome.Applied, Encode(state, read.Point))
             : new GroupReply(read.Point.IsGranted ? GroupOutcome.WrongOwner : GroupOutcome.Refused);
     }

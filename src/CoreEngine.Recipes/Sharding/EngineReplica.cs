@@ -258,10 +258,11 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         byte[]? rented = call.Reply is null ? ReplyBuffers.Rent(size) : null;
         Memory<byte> buffer = call.Reply?.GetMemory(size) ?? rented;
         Receipt receipt = await group.ProposeAsync(call.Request.Span, buffer, cancellationToken).ConfigureAwait(false);
-        Memory<byte> payload = buffer[..int.Min(receipt.ReplyLength, buffer.Length)];
+        int length = receipt is { Outcome: Outcome.Committed, IsReplyEvicted: false } ? receipt.ReplyLength : 0;
+        Memory<byte> payload = buffer[..int.Min(length, buffer.Length)];
         GroupReply reply = receipt.Outcome switch
         {
-            Outcome.Committed when receipt.ReplyLength <= buffer.Length =>
+            Outcome.Committed when length <= buffer.Length =>
                 MachineReplies.Read(rented is null ? payload : payload.ToArray()) with
                 {
                     Coordinate = receipt.Coordinate,
@@ -284,7 +285,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     {
         // A frozen slice only loses garbage, so every replica that has applied the freeze can export it.
         Read level = call.Request.Span is [_, (byte)DataOperation.Export, ..] ? Read.Local : Read.Linearizable;
-        (ReadResult point, (GroupOutcome outcome, ReadOnlyMemory<byte> payload)) = await group.QueryAsync(
+        QueryResult<(GroupOutcome, ReadOnlyMemory<byte>)> read = await group.QueryAsync(
             static (IStoreMachine machine, GroupCall query) =>
             {
                 ArrayBufferWriter<byte> writer = query.Reply ?? new(SmallQueryReplyBytes);
@@ -293,6 +294,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             call,
             level,
             cancellationToken).ConfigureAwait(false);
+        (ReadResult point, (GroupOutcome outcome, ReadOnlyMemory<byte> payload)) =
+            (read.Point, read.IsGranted ? read.Value : default);
         var reply = new GroupReply(outcome, payload) { Leader = group.Status.Leader };
         return point.IsGranted
             ? reply with { Coordinate = new(group.Number, point.Certificate.ConfigEpoch, point.Term, point.Index) }

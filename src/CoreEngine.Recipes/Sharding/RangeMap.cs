@@ -28,8 +28,7 @@ public sealed class RangeMap
         RangeAssignment Assign(KeyRange range, uint group) => new(range, group, [.. map!.Groups[group].Replicas]);
     }
 
-    /// <summary>The version, which rises with every step of a split, merge or move. It is 0 if the map could not be
-    /// read.</summary>
+    /// <summary>The version, which rises with every step of a split, merge or move.</summary>
     public ulong Version { get; }
 
     /// <summary>The ranges in order of their keys. They cover every key once.</summary>
@@ -39,10 +38,7 @@ public sealed class RangeMap
     public RangeAssignment? Moving { get; }
 
     /// <summary>Returns the range that contains a key.</summary>
-    /// <exception cref="InvalidOperationException">The map could not be read.</exception>
-    public RangeAssignment Find(StoreKey key) => Ranges.Count > 0
-        ? Ranges[_owners.IndexOf(key)]
-        : throw new InvalidOperationException("The map could not be read. Check MapResult.Outcome first.");
+    public RangeAssignment Find(StoreKey key) => Ranges[_owners.IndexOf(key)];
 }
 
 /// <summary>The outcome of reading or changing the map.</summary>
@@ -67,11 +63,26 @@ public enum MapOutcome
 
 /// <summary>The result of reading or changing the map.</summary>
 /// <param name="Outcome">What happened.</param>
-/// <param name="Map">The latest version that the call read linearizably, or an empty map of version 0.</param>
+/// <param name="Map">The latest version that the call read linearizably.</param>
 /// <param name="Refusal">The reason, if the outcome is Refused or Stopped.</param>
 public sealed record MapResult(MapOutcome Outcome, RangeMap Map, StoreRefusal Refusal = default)
 {
+    private readonly RangeMap _map = Map;
+
+    /// <summary>The latest version that the call read linearizably. A change that failed can have one too.</summary>
+    /// <exception cref="InvalidOperationException">The call could not read the map. The message says why.</exception>
+    public RangeMap Map { get => HasMap ? _map : throw Failure(); init => _map = value; }
+
+    /// <summary>Whether the call read the map. It is always true if the outcome is Completed.</summary>
+    public bool HasMap => _map.Version != 0;
+
+    /// <summary>Returns this result if the outcome is Completed.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public MapResult EnsureSuccess() => Outcome == MapOutcome.Completed ? this : throw Failure();
+
     /// <summary>Formats the outcome with the version and the reason.</summary>
     public override string ToString() =>
-        $"{Outcome} at version {Map.Version}" + (Refusal.Code == StoreRefusalCode.None ? "" : $" ({Refusal})");
+        $"{Outcome} at version {_map.Version}" + (Refusal.Code == StoreRefusalCode.None ? "" : $" ({Refusal})");
+
+    private InvalidOperationException Failure() => new(ToString());
 }

@@ -21,13 +21,13 @@ internal sealed class RangePlacer(IReplicaPort port, StoreRouter router, MapClie
     {
         uint[] added = [.. change.Add.Select(static peer => peer.Replica)];
         uint[] running = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
-        (MapOutcome outcome, RangeMap map, StoreRefusal refusal) =
-            await client.GetAsync(cancellationToken).ConfigureAwait(false);
-        if (outcome != MapOutcome.Completed)
+        MapResult read = await client.GetAsync(cancellationToken).ConfigureAwait(false);
+        if (read.Outcome != MapOutcome.Completed)
         {
-            return $"the map cannot be read: {refusal}";
+            return $"the map cannot be read: {read.Refusal}";
         }
 
+        RangeMap map = read.Map;
         ZoneLayout zones = await ZoneLayout.LearnAsync(port, running, cancellationToken).ConfigureAwait(false);
         uint[] candidates = [.. members.Intersect(isCheck ? running.Concat(added) : running)];
         RangeAssignment? next = map.Ranges.Where(Moves).MinBy(range => range.Replicas.Any(running.Contains))

@@ -112,6 +112,9 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
 
     private static QueryResult<byte[]> Refused(Refusal refusal) => new(new ReadResult { Refusal = refusal }, null);
 
+    private static (ReadResult Point, KeyState? Found) Split(in QueryResult<KeyState?> read) =>
+        (read.Point, read.IsGranted ? read.Value : null);
+
     private TimeSpan TimeoutOf(StoreKey key, Read level) => level.Timeout
         ?? (level.Level == ReadLevel.Local && router.Locate(key).Group == 0 && RouteWait < timeout
             ? RouteWait
@@ -124,11 +127,12 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
     {
         long start = router.Time.GetTimestamp();
         (ReadResult point, KeyState? found) =
-            await ReadHostedAsync(key, ForGroup(level), cancellationToken).ConfigureAwait(false);
+            Split(await ReadHostedAsync(key, ForGroup(level), cancellationToken).ConfigureAwait(false));
         if (found is null && point is { IsGranted: true, IsDegraded: false } && AcceptsRemoteCopy(level, caller))
         {
             TimeSpan wait = maxWait - router.Time.GetElapsedTime(start);
-            (point, found) = await ReadNearestAsync(key, level, caller, wait, cancellationToken).ConfigureAwait(false);
+            (point, found) =
+                Split(await ReadNearestAsync(key, level, caller, wait, cancellationToken).ConfigureAwait(false));
         }
 
         if (found is { } state && Satisfies(state, point, level, caller.Position))

@@ -25,6 +25,8 @@ public sealed record TransactionCertificate(
 /// <summary>The outcome of a transaction or a plain write.</summary>
 public sealed record TransactionResult
 {
+    private readonly ulong _timestamp;
+
     /// <summary>Committed; Refused if nothing was or will be written; or Unknown.</summary>
     public required Outcome Outcome { get; init; }
 
@@ -32,9 +34,10 @@ public sealed record TransactionResult
     /// </summary>
     public TransactionId Id { get; init; }
 
-    /// <summary>If committed, the transaction's position in the serial order: Unix milliseconds in the upper 48 bits
+    /// <summary>The transaction's position in the serial order: Unix milliseconds in the upper 48 bits
     /// and a counter in the lower 16. A snapshot at this timestamp includes it.</summary>
-    public ulong Timestamp { get; init; }
+    /// <exception cref="InvalidOperationException">The transaction is not committed. The message says why.</exception>
+    public ulong Timestamp { get => IsCommitted ? _timestamp : throw Failure(); init => _timestamp = value; }
 
     /// <summary>The evidence of the commit, or null if nothing was written.</summary>
     public TransactionCertificate? Certificate { get; init; }
@@ -63,11 +66,15 @@ public sealed record TransactionResult
     internal bool IsWaitedOut { get; init; }
 
     /// <summary>Compares everything but <see cref="Guarantee"/>, which depends on the call.</summary>
-    public bool Equals(TransactionResult? other) => other is not null && (Outcome, Id, Timestamp, Certificate, Refusal)
-        == (other.Outcome, other.Id, other.Timestamp, other.Certificate, other.Refusal);
+    public bool Equals(TransactionResult? other) => other is not null && (Outcome, Id, _timestamp, Certificate, Refusal)
+        == (other.Outcome, other.Id, other._timestamp, other.Certificate, other.Refusal);
 
     /// <inheritdoc/>
-    public override int GetHashCode() => HashCode.Combine(Outcome, Id, Timestamp, Certificate, Refusal);
+    public override int GetHashCode() => HashCode.Combine(Outcome, Id, _timestamp, Certificate, Refusal);
+
+    /// <summary>Returns this result if the transaction is committed.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public TransactionResult EnsureSuccess() => IsCommitted ? this : throw Failure();
 
     /// <summary>Formats the outcome with its entry or reason.</summary>
     public override string ToString() => Outcome switch
@@ -104,4 +111,6 @@ public sealed record TransactionResult
         || Refusal.Code is StoreRefusalCode.IdReused or StoreRefusalCode.Unavailable or StoreRefusalCode.Closed
             ? this
             : Unknown(Id, Refusals.HistoryChanged);
+
+    private InvalidOperationException Failure() => new(ToString());
 }

@@ -97,7 +97,7 @@ internal static class ByzantineSimulator
 
         Require(world, replica, "a proof", ProveLatestAsync, result =>
         {
-            if (result.Proof is null)
+            if (!result.IsGranted)
             {
                 return replica.Disk.Faults.IsHarmed;
             }
@@ -118,7 +118,7 @@ internal static class ByzantineSimulator
         long position = world.History.Entries.Count - 1;
         Require(world, replica, "an outcome", () => replica.Group.GetOutcomeProofAsync(at).AsTask(), result =>
         {
-            if (result.Proof is { } proof)
+            if (result is { IsGranted: true, Proof: { } proof })
             {
                 bool isValid = proof.TryVerify(replica.Keys.Trusted, out VerifiedCommit? commit, out string? error)
                     && commit.Outcome!.Reply.Span.SequenceEqual(BitConverter.GetBytes(position));

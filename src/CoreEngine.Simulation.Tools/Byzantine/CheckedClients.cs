@@ -82,7 +82,7 @@ internal sealed class CheckedClients(ByzantineWorld world)
         QueryResult<int> result = await replica.Group.QueryAsync(
             static (JournalMachine machine, int _) => machine.Entries.Count, 0, Read.Linearizable)
             .ConfigureAwait(false);
-        world.Trace.Add(world.Now, TraceKind.Read, replica.Address, (ulong)result.Value, 0);
+        world.Trace.Add(world.Now, TraceKind.Read, replica.Address, result.IsGranted ? (ulong)result.Value : 0, 0);
         if (result.Point.IsGranted && replica.IsHonest)
         {
             world.Count("reads");

@@ -95,7 +95,7 @@ internal sealed class MemberOperator(World world)
                     Monitor.ChangeAnswer,
                     outcome.Outcome != Outcome.Committed
                         || world.Monitors.Configurations.IsCommitted(outcome.Epoch),
-                    $"an operator was told that configuration {outcome.Epoch} is agreed, and it is not");
+                    $"an operator was told that a change is agreed, and it is not: {outcome}");
                 rare.Sometimes(
                     RareState.DomainRefused, outcome.Refusal.Code == RefusalCode.QuorumInOneDomain);
                 rare.Sometimes(

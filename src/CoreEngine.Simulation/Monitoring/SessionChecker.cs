@@ -87,7 +87,7 @@ internal sealed class SessionChecker(World world)
         if (known.Index == 0)
         {
             world.Monitors.Answered(replica, value, receipt);
-            bool hasReply = !receipt.IsReplyEvicted && receipt.ReplyLength > 0;
+            bool hasReply = !receipt.IsReplyEvicted && receipt.WrittenReplyLength > 0;
             _known[(session, sequence)] = new Known(
                 receipt.Coordinate.Index, receipt.Coordinate.LeaderEpoch, hasReply, reply, false);
             return;

@@ -87,7 +87,7 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
             {
                 // A peer that cannot be reached has dropped this replica's states too.
                 peer.HasChanged |= hasFailed;
-                peer.IsPolled = !result.Reply.Span.SequenceEqual(Presence.NoStates);
+                peer.IsPolled = hasFailed || !result.Reply.Span.SequenceEqual(Presence.NoStates);
             }
         }
     }

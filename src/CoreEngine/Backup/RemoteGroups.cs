@@ -47,7 +47,8 @@ internal static class RemoteGroups
         (uint Peer, string Name)[] lacked =
         [
             .. from call in peers.Zip(results)
-               from name in Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')
+               where call.Second.Status == CallStatus.Replied
+            from name in Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')
                where name is not "" && !owners.Any(owner => owner.Name == name)
                select (call.First, name),
         ];

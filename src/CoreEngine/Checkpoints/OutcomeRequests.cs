@@ -73,7 +73,7 @@ internal sealed class OutcomeRequests(
         _ = _collecting.RemoveAll(static request => !request.IsCollecting);
         foreach (Request request in _waiting)
         {
-            if (Advance(request) is { } result && (result.Proof is not null || !TryProveRepeat(request)))
+            if (Advance(request) is { } result && (result.IsGranted || !TryProveRepeat(request)))
             {
                 request.Done.SetResult(result);
             }
@@ -124,12 +124,12 @@ internal sealed class OutcomeRequests(
     private ProofResult? Advance(Request request)
     {
         ProofResult? commit = request.Commit.IsCompleted ? request.Commit.Result : null;
-        if (commit is { Proof: null })
+        if (commit is { IsGranted: false })
         {
             return commit;
         }
 
-        if (request.Tally is { HasQuorum: true } tally && commit?.Proof?.Content is { } content)
+        if (request.Tally is { HasQuorum: true } tally && commit?.Proof.Content is { } content)
         {
             if (content.Certificate.Chain.Scope == tally.Ring.Scope
                 && Digest.Of(content.Certificate.Chain.Newest) == tally.Ring.Digest)

@@ -102,7 +102,7 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
             (ulong applied, long start) = (_group.Frontiers.Applied, MonotonicClock.Now());
             var read = await _group.QueryAsync<IStateMachine, Alarm, (DateTimeOffset?, string?)>(
                 static (_, it) => ReadDue(it), alarm, Read.Local, lost).ConfigureAwait(false);
-            (DateTimeOffset? due, string? problem) = read.Value;
+            (DateTimeOffset? due, string? problem) = read.IsGranted ? read.Value : default;
             last = due == last.Due ? last : (due, 0, default, null);
             problem ??= last.Attempts < QuietAttempts ? null
                 : $"is still due at {due:O} ({last.Error ?? "its method must move that time on"})";

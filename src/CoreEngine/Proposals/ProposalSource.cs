@@ -127,7 +127,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     {
         ref ProposalCell cell = ref Cell;
         Invariant.Holds(cell.Stage != ProposalStage.Free);
-        Invariant.Holds(receipt.ReplyLength == reply.Length);
+        Invariant.Holds(receipt.WrittenReplyLength == reply.Length);
         Details.Receipt = receipt;
         cell.HasReceipt = true;
         KeepReply(reply);

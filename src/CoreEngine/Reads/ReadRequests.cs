@@ -151,7 +151,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
 
         // A long-lived token would otherwise keep every dropped query alive.
         _ = _registration.Unregister();
-        _monitor?.EndRead(_group!, _start, Level.Level, _result.Point.Refusal.Code, _result.Point.Index);
+        ReadResult point = _result.Point;
+        _monitor?.EndRead(_group!, _start, Level.Level, point.Refusal.Code, point.IsGranted ? point.Index : 0);
         if (_error is not null)
         {
             _core.SetException(_error);

@@ -65,7 +65,8 @@ internal sealed class KeyTableGrowth(EngineHost host, PeerCalls calls)
             .Where(static member => member.Kind != MemberKind.Witness)
             .Select(member => calls.CallAsync(member.Replica, Service, request, Timeout))).ConfigureAwait(false);
         bool fits = results.Length > 0 && Array.TrueForAll(results, result =>
-            BinaryPrimitives.TryReadInt64LittleEndian(result.Reply.Span, out long free)
+            result.Status == CallStatus.Replied
+            && BinaryPrimitives.TryReadInt64LittleEndian(result.Reply.Span, out long free)
             && free >= KeyCapacity.Of(scale) * SlotBytes);
         group.Sessions.GrownKeyScale = fits ? scale : 0;
     }

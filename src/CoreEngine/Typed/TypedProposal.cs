@@ -90,7 +90,7 @@ internal sealed class TypedProposal<TReply> : GrowableReply, IValueTaskSource<Co
 
         Receipt receipt = _pending.Result;
         CommandResult<TReply> result = Error is null
-            ? ReplyCodec.Read(receipt, GetSpan()[..receipt.ReplyLength], _serializer!)
+            ? ReplyCodec.Read(receipt, GetSpan()[..receipt.WrittenReplyLength], _serializer!)
             : new(receipt, CommandStatus.Refused, error: $"{receipt.Refusal.Code}: {Error}");
         Error = null;
         _pending = default;

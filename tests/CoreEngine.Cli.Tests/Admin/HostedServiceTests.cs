@@ -57,7 +57,7 @@ public sealed class HostedServiceTests : IDisposable
         await ExpectAsync(2, "--from-cluster", restore);
         await ExpectAsync(0, "restored", [.. restore, "--from-cluster", "shop", "--segment-bytes", "1048576"]);
         await using WebApplication copy = await StartAsync(2, "copy");
-        await UntilAsync(async () => (await Sum(copy).QueryAsync(static sum => sum.Value)).Value == 5);
+        await UntilAsync(async () => (await Sum(copy).QueryAsync(static sum => sum.Value)).ValueOrDefault() == 5);
         await copy.StopAsync();
     }
 
@@ -86,7 +86,7 @@ public sealed class HostedServiceTests : IDisposable
         await Task.WhenAll(first.StopAsync(), second.StopAsync());
         await UntilAsync(() => Sum(empty).Group.Status.Leader == 0);
         await ExpectAsync(0, "^result", ["admin", "force-recover", "--accept-data-loss", .. At(empty)]);
-        await UntilAsync(async () => (await Sum(empty).QueryAsync(static sum => sum.Value)).Value == 5);
+        await UntilAsync(async () => (await Sum(empty).QueryAsync(static sum => sum.Value)).ValueOrDefault() == 5);
         await empty.StopAsync();
     }
 
@@ -110,7 +110,7 @@ public sealed class HostedServiceTests : IDisposable
 
         string[] joiner = ["2", $"127.0.0.1:{_ports[1]}", "--key", Path.Combine(keys, "replica-2.pub")];
         await ApproveAsync(["add", .. joiner]);
-        await UntilAsync(async () => (await Sum(second).QueryAsync(static sum => sum.Value)).Value >= 5);
+        await UntilAsync(async () => (await Sum(second).QueryAsync(static sum => sum.Value)).ValueOrDefault() >= 5);
         await ApproveAsync(["replace", "2", .. joiner]);
 
         string next = Path.Combine(keys, "replica-1.2.pub");

@@ -136,7 +136,8 @@ public sealed class RepairTests
         await cluster.StopAsync(1);
         group = await StartAsync(cluster, "CREATE TABLE t (faulty)", "ALTER TABLE t RENAME faulty TO n");
         Assert.Equal(2, (await group.As<Rows>().ProposeAsync(7)).Reply);
-        await UntilAsync(async () => (await group.As<Rows>().QueryAsync(static it => it.Column)).Value == "n");
+        await UntilAsync(async () =>
+            (await group.As<Rows>().QueryAsync(static it => it.Column)).ValueOrDefault() == "n");
     }
 
     [SimulatedTheory]

@@ -44,7 +44,7 @@ internal sealed class RemotePart : IAsyncDisposable
     internal async Task<IEnumerable<int>> ReadAsync(IGroup<Marks> replica, CancellationToken token)
     {
         QueryResult<int[]>[] reads = [await _client.Group<Marks>().AllAsync(token), await replica.AllAsync(token)];
-        return reads.SelectMany(static it => it.Value ?? throw new IOException($"{it.Point.Refusal}"))
+        return reads.SelectMany(static it => it.IsGranted ? it.Value : throw new IOException($"{it.Point.Refusal}"))
             .CountBy(static it => it).Where(static it => it.Value == 2).Select(static it => it.Key);
     }
 }

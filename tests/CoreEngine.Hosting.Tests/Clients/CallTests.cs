@@ -61,8 +61,8 @@ public sealed class CallTests
         Assert.Equal(CommandStatus.Applied, (await client.ClearAsync()).Status);
 
         static object Summary(QueryResult<string?> it) => (
-            it.Value, it.Point.Token, it.Point.Guarantee.Order, it.Point.Guarantee.Recency.Kind, it.Point.Refusal,
-            it.Point.DegradedBy, it.Point.Certificate.Proof, it.Point.Age is null);
+            it.ValueOrDefault(), it.Point.Token, it.Point.Guarantee.Order, it.Point.Guarantee.Recency.Kind,
+            it.Point.Refusal, it.Point.DegradedBy, it.Point.Certificate.Proof, it.Point.Age is null);
     }
 
     [SimulatedFact]

@@ -334,7 +334,7 @@ public sealed class FailoverTests
                     Add(process, HistoryEventType.Invoke, HistoryFunction.Read, key, null);
                     QueryResult<string?> read = await (old?.FindAsync(key) ?? next!.FindAsync(key));
                     HistoryEventType end = read.IsGranted ? HistoryEventType.Ok : HistoryEventType.Fail;
-                    Add(process, end, HistoryFunction.Read, key, read.Value);
+                    Add(process, end, HistoryFunction.Read, key, read.IsGranted ? read.Value : null);
                 }
                 else
                 {

@@ -98,7 +98,7 @@ internal sealed class Farm : IAsyncDisposable
             Read level = context.For(tally).Within(TimeSpan.FromMilliseconds(waitMs));
             QueryResult<int> read = context.Observe(
                 await tally.QueryAsync(machine => machine.State.GetValueOrDefault(name), level));
-            return Reply(read.Point.Refusal, read.Value);
+            return Reply(read.Point.Refusal, read.IsGranted ? read.Value : 0);
         });
         app.MapPost("/document/{name}", static async (string name, HostedDocument likes, ConsistencyContext context) =>
             Reply(context.Observe(await (await likes.GetAsync()).Counter(name).AddAsync(1)).Refusal, 0));
@@ -106,7 +106,7 @@ internal sealed class Farm : IAsyncDisposable
         {
             Document document = await likes.GetAsync();
             Reading<long> read = context.Observe(await document.Counter(name).ReadAsync(context.For(document)));
-            return Reply(read.Refusal, read.Value);
+            return Reply(read.Refusal, read.IsGranted ? read.Value : 0);
         });
         app.MapPost("/throw", static async (IGroup<Tally> tally, ConsistencyContext context) =>
         {

@@ -480,6 +480,6 @@ public sealed class AutopilotTests
             id, "ready", outdated.Contains(id) ? HealthStatus.Degraded : HealthStatus.Healthy)));
         _ = await HostCluster.CommitAsync(cluster.Tally(voters[0], "a"), new Add("n", 1));
         await Task.WhenAll(voters.Select(id => Polling.UntilAsync(async () =>
-            (await cluster.Tally(id, "a").QueryAsync(static it => it.State["n"])).Value == total)));
+            (await cluster.Tally(id, "a").QueryAsync(static it => it.State["n"])).ValueOrDefault() == total)));
     }
 }

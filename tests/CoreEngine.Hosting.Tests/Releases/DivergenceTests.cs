@@ -150,7 +150,7 @@ public class DivergenceTests
         foreach ((uint replica, long by) in drifts)
         {
             await UntilAsync(async () =>
-                service[replica].Fault is not null || (await service.ReadAsync(replica)).Value == 10 + by);
+                service[replica].Fault is not null || (await service.ReadAsync(replica)).ValueOrDefault() == 10 + by);
             service.MachineOf(replica).Drift = 0;
         }
     }

@@ -176,7 +176,7 @@ public sealed class CallTests
         {
             QueryResult<T> result = await replica.InvokeQueryAsync(
                 method, RoundTripTests.Copy(method.Arguments, arguments), level, cancellationToken);
-            return result with { Value = RoundTripTests.Copy(method.Result, result.Value!) };
+            return result.IsGranted ? new(result.Point, RoundTripTests.Copy(method.Result, result.Value)) : result;
         }
 
         public IAsyncEnumerable<T> InvokeLiveQueryAsync<TArguments, T>(

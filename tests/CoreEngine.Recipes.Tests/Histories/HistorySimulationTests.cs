@@ -152,7 +152,7 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
         {
             List<string>? texts = null;
             await UntilAsync(async () => null !=
-                (texts = (await group.QueryAsync(mailer => mailer.State.ToList(), Read.Linearizable)).Value));
+                (texts = (await group.QueryAsync(mailer => mailer.State.ToList())).ValueOrDefault()));
             return texts!;
         }
 
@@ -255,14 +255,14 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
                 QueryResult<bool> read =
                     await group.QueryAsync(mailer => mailer.State.Contains(text), Read.AtLeast(token));
                 bool isTold = read.Point.Refusal.Code == RefusalCode.NoHistory && token.History != group.Group.History;
-                Assert.True(read.Value || isTold, $"The session token of {text} misleads: {read.Point.Refusal}");
+                Assert.True(isTold || read.Value, $"The session token of {text} misleads: {read.Point.Refusal}");
             }
 
             foreach ((DocumentToken token, string text, int history) in _documentTokens)
             {
                 Reading<bool> read = await replica.Notes.Set("mail").ContainsAsync(text, DocumentRead.AtLeast(token));
                 bool isTold = read.Refusal.Code == RefusalCode.AnotherHistory && history != _history;
-                Assert.True(read.Value || isTold, $"The document token of {text} misleads: {read.Refusal}");
+                Assert.True(isTold || read.Value, $"The document token of {text} misleads: {read.Refusal}");
             }
         }
 
@@ -285,7 +285,8 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
             for (int i = 0; i < replica.Groups.Length; i++)
             {
                 List<string> emitted = await StateOfAsync(replica.Groups[i]);
-                await UntilAsync(async () => (await replica.Outboxes[i].GetStatusAsync()).Value?.PendingEffects == 0);
+                await UntilAsync(async () =>
+                    (await replica.Outboxes[i].GetStatusAsync()).ValueOrDefault()?.PendingEffects == 0);
                 List<string> applied = i == 0 ? _database.Texts : _endpoint.Texts;
                 Assert.True(applied.Distinct().Count() == applied.Count, $"Sink {i} applied an effect twice.");
                 Assert.True(

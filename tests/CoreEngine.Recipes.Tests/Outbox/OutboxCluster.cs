@@ -75,7 +75,7 @@ internal sealed class OutboxCluster(InMemoryCluster engines) : IAsyncDisposable
     {
         OutboxStatus? status = null;
         await UntilAsync(async () =>
-            (status = (await Dispatchers[replica].GetStatusAsync()).Value) is not null && condition(status));
+            (status = (await Dispatchers[replica].GetStatusAsync()).ValueOrDefault()) is not null && condition(status));
         return status!;
     }
 
@@ -85,7 +85,8 @@ internal sealed class OutboxCluster(InMemoryCluster engines) : IAsyncDisposable
     internal async Task<IReadOnlyList<ParkedEffect>> ParkedAsync(int count)
     {
         IReadOnlyList<ParkedEffect>? parked = null;
-        await UntilAsync(async () => (parked = (await Dispatchers[1].ListParkedAsync()).Value)?.Count == count);
+        await UntilAsync(async () =>
+            (parked = (await Dispatchers[1].ListParkedAsync()).ValueOrDefault())?.Count == count);
         return parked!;
     }
 

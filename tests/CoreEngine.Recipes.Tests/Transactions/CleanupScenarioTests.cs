@@ -120,7 +120,8 @@ public sealed class CleanupScenarioTests
         await bank.Cluster.DelayAsync(200);
         TransactionResult repeated = await (repeat ?? RepeatTransferAsync(other, saved, 80));
 
-        Assert.Equal((result.Outcome, result.Timestamp), (repeated.Outcome, repeated.Timestamp));
+        Assert.Equal(result.Outcome, repeated.Outcome);
+        Assert.True(!result.IsCommitted || result.Timestamp == repeated.Timestamp);
         AssertRefused(StoreRefusalCode.IdReused, await RepeatTransferAsync(other, saved, 81));
         await bank.AssertSettledAsync(result.IsCommitted ? 1 : 0);
         return wasReached();

@@ -137,7 +137,7 @@ public sealed class NearestReadTests
         Assert.NotNull(CopyRead.Decode(reply, null).Value);
         Assert.All(
             Enumerable.Range(0, reply.Payload.Length),
-            length => Assert.Null(CopyRead.Decode(reply with { Payload = reply.Payload[..length] }, null).Value));
+            length => Assert.False(CopyRead.Decode(reply with { Payload = reply.Payload[..length] }, null).IsGranted));
     });
 
     [SimulatedFact]

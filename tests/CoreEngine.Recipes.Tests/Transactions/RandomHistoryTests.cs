@@ -237,7 +237,7 @@ public sealed class RandomHistoryTests
             TransactionResult result = await transaction.CommitAsync();
             Visibility chosen = isolation == Isolation.Snapshot ? Visibility.Snapshot : Visibility.Serializable;
             Assert.Equal(result.IsCommitted ? chosen : Visibility.Fractured, result.Guarantee.Visibility);
-            Array.ForEach(steps, step => _committedAt[step.Element] = result.Timestamp);
+            Array.ForEach(steps, step => _committedAt[step.Element] = result.IsCommitted ? result.Timestamp : 0);
             Commits.Add(new(start, _bank.Now, result));
             return result.Outcome;
         }

@@ -91,14 +91,14 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
                 return false;
             }
 
-            (ReadResult point, Books? books) = call.Result;
+            ReadResult point = call.Result.Point;
             history.Check(
                 point.IsGranted || MayFail(point.Refusal.Code), $"needless refusal: a read at {name}: {point.Refusal}");
             history.Count(point.IsGranted ? "read" : $"{point.Refusal.Code}");
             if (point.IsGranted)
             {
                 history.Check(point.Index >= floor, $"stale read: {name} served index {point.Index} after {floor}");
-                history.Served(name, point.Index, books!);
+                history.Served(name, point.Index, call.Result.Value!);
                 granted?.Invoke();
             }
 

@@ -24,7 +24,7 @@ public sealed class ApplyCallbackTests
             replica.Group.ProposeAsync(large, key).AsTask());
         Assert.Equal(
             [(true, 0), (false, Limits.ReplyBytesMax), (true, 0)],
-            receipts.Select(receipt => (receipt.IsReplyTooLarge, receipt.ReplyLength)));
+            receipts.Select(receipt => (receipt.IsReplyTooLarge, receipt.WrittenReplyLength)));
 
         await replica.SnapshotAsync();
         Assert.Equal(3, await replica.RecoverAsync());

@@ -314,7 +314,7 @@ public sealed class OutcomeTests
     {
         await cluster[at].WaitAsync(Frontier.Applied, coordinate.Index, cluster.Timeout);
         ProofResult result = await SettleAsync(cluster, () => cluster[at].GetOutcomeProofAsync(coordinate));
-        Assert.True(result.Proof is not null, result.ToString());
+        Assert.True(result.IsGranted, result.ToString());
         return CommitProof.Parse(result.Proof.ToBytes());
     }
 
@@ -323,9 +323,9 @@ public sealed class OutcomeTests
         for (ulong index = coordinate.Index + 1; ; index++)
         {
             LineCoordinate next = coordinate with { Index = index, LeaderEpoch = 0 };
-            if ((await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(next))).Proof is { } proof)
+            if (await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(next)) is { IsGranted: true } result)
             {
-                return proof;
+                return result.Proof;
             }
         }
     }

@@ -250,7 +250,7 @@ public sealed class ProofTests
         ProofResult result = await cluster.RetryAsync(
             () => cluster[at].GetProofAsync(coordinate),
             result => result.Refusal.Code != RefusalCode.NoCheckpointQuorum);
-        Assert.True(result.Proof is not null, result.ToString());
+        Assert.True(result.IsGranted, result.ToString());
         VerifiedCommit? commit = Verify(result.Proof.ToBytes(), cluster.Keys(1).Trusted);
         Assert.NotNull(commit);
         Assert.Equal(command, commit.Command.ToArray());

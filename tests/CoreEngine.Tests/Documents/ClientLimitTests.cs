@@ -173,7 +173,7 @@ public sealed class ClientLimitTests
         Document other = await cluster.Engine(1).Documents.OpenAsync("other");
         Assert.Equal(Outcome.Acknowledged, (await other.Set("s").AddAsync("only here")).Outcome);
         byte[] version = early.Version();
-        Assert.Equal(default, early.Import((await notes.ExportAsync(version)).Value));
+        Assert.Equal(LocalResult.Applied, early.Import((await notes.ExportAsync(version)).Value));
         Assert.Equal(version, early.Version());
         var late = LocalDocument.Load((await notes.ExportAsync(default)).Value);
 

@@ -236,7 +236,7 @@ public sealed class DocumentMemberTests
             actor,
             Read.Local,
             cancellationToken);
-        return told.Value >= 4;
+        return told.IsGranted && told.Value >= 4;
     }
 
     /// <summary>It is known everywhere which event of a retired number is the last one.</summary>
@@ -248,7 +248,7 @@ public sealed class DocumentMemberTests
             actor,
             Read.Local,
             cancellationToken);
-        return ended.Value;
+        return ended.IsGranted && ended.Value;
     }
 
     private static void Copy(string source, string target)

@@ -229,7 +229,7 @@ public sealed class LargeDocumentTests
 
         async Task ReadAsync()
         {
-            Reading<int> last = default;
+            Reading<int> last = new(0, default, default, default);
             while (!writer.IsCompleted)
             {
                 Reading<int> count = await set.CountAsync(DocumentRead.AtLeast(last.Token));

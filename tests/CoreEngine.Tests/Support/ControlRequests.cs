@@ -58,7 +58,7 @@ internal static class ControlRequests
                 (document, since, wanted),
                 Read.Local,
                 cancellationToken);
-        return updates.Value;
+        return updates.IsGranted ? updates.Value : null;
     }
 
     private static async ValueTask<ControlReply> RequestAsync(
@@ -93,6 +93,6 @@ internal static class ControlRequests
             replica,
             Read.Local,
             cancellationToken);
-        return seen.Value;
+        return seen.IsGranted && seen.Value;
     }
 }

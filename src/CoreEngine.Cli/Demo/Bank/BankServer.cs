@@ -189,7 +189,7 @@ internal sealed class BankServer(ShardedStore store)
             result = await store.SplitAsync(SplitKey, map.Version, SplitReplicas);
         }
 
-        return [result.Map is { Moving: null, Ranges.Count: 3 } ? Ok : Unknown, $"{result}"];
+        return [result is { HasMap: true, Map: { Moving: null, Ranges.Count: 3 } } ? Ok : Unknown, $"{result}"];
     }
 
     private async Task<string[]> MapAsync() => await store.GetMapAsync() switch

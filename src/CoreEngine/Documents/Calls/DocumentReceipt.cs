@@ -1,3 +1,4 @@
+using System;
 using System.Globalization;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -18,11 +19,13 @@ public readonly record struct DocumentReceipt
     public DagCoordinate Coordinate { get; init; }
 
     /// <summary>The result of the first operation, such as a counter's new value, or 1 if a set changed.</summary>
-    public long Result { get; init; }
+    /// <exception cref="InvalidOperationException">The change was refused, or may not be applied.</exception>
+    public long Result { get => HasResult ? field : throw Failure(); init; }
 
     /// <summary>The sum of the results of all operations, limited to 64 bits. For sets, it is the number of elements
     /// added or removed.</summary>
-    public long Sum { get; init; }
+    /// <exception cref="InvalidOperationException">The change was refused, or may not be applied.</exception>
+    public long Sum { get => HasResult ? field : throw Failure(); init; }
 
     /// <summary>How many replicas, including this one, were known to have the change on disk.</summary>
     public int Copies { get; init; }
@@ -60,6 +63,14 @@ public readonly record struct DocumentReceipt
         _ => Guarantee.Bottom,
     };
 
+    /// <summary>The change is applied on this replica, whatever its copies.</summary>
+    internal bool HasResult => Outcome != Outcome.Refused && (Outcome != Outcome.Unknown || Copies > 0);
+
+    /// <summary>Returns this receipt if the change is Acknowledged or Committed.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public DocumentReceipt EnsureSuccess() =>
+        Outcome is Outcome.Acknowledged or Outcome.Committed ? this : throw Failure();
+
     /// <summary>Describes the outcome, the event and the copies.</summary>
     public override string ToString() => Outcome switch
     {
@@ -73,6 +84,8 @@ public readonly record struct DocumentReceipt
         _ when Refusal.Code == RefusalCode.TooFewCopies => $"Unknown ({Refusal})",
         _ => "Unknown: not decided in time; it may or may not take effect",
     };
+
+    private InvalidOperationException Failure() => new(ToString());
 }
 
 /// <summary>How fresh a read of a document must be.</summary>
@@ -98,7 +111,7 @@ public readonly record struct DocumentRead
     /// TooFewMembers.</param>
     public static DocumentRead Quorum(int replicas)
     {
-        System.ArgumentOutOfRangeException.ThrowIfLessThan(replicas, 1);
+        ArgumentOutOfRangeException.ThrowIfLessThan(replicas, 1);
         return new DocumentRead(default, replicas);
     }
 
@@ -109,12 +122,35 @@ public readonly record struct DocumentRead
 
 /// <summary>The result of a read.</summary>
 /// <typeparam name="T">The type of the value.</typeparam>
-/// <param name="Value">The value; default if the read was refused.</param>
+/// <param name="Value">The value.</param>
 /// <param name="Token">A token for later reads that must not see an older state.</param>
 /// <param name="Guarantee">The guarantee given.</param>
 /// <param name="Refusal">Why the read was refused; otherwise default.</param>
 public readonly record struct Reading<T>(T? Value, DocumentToken Token, Guarantee Guarantee, Refusal Refusal)
 {
+    /// <summary>False in a <c>default</c> instance, which no read has returned.</summary>
+    private readonly bool _isSet = true;
+    private readonly T? _value = Value;
+
     /// <summary>Whether the read succeeded.</summary>
-    public bool IsGranted => Refusal.Code == RefusalCode.None;
+    public bool IsGranted => _isSet && Refusal.Code == RefusalCode.None;
+
+    /// <summary>The value.</summary>
+    /// <exception cref="InvalidOperationException">The read was refused. The message says why.</exception>
+    public T? Value
+    {
+        get => IsGranted ? _value : throw Failure();
+        init => (_value, _isSet) = (value, true);
+    }
+
+    /// <summary>Returns this result if the read was granted.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public Reading<T> EnsureSuccess() => IsGranted ? this : throw Failure();
+
+    /// <summary>Formats the value, or the refusal.</summary>
+    public override string ToString() => IsGranted ? $"Granted: {_value}"
+        : Refusal.Code != RefusalCode.None ? $"Refused ({Refusal})"
+        : "No read has returned this result.";
+
+    private InvalidOperationException Failure() => new(ToString());
 }

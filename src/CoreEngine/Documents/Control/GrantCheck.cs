@@ -34,17 +34,17 @@ internal static class GrantCheck
     {
         int recipient = change.HighestRecipient;
         byte[] operations = change.Operations.ToArray();
-        (ReadResult read, bool exists) = await control.QueryAsync(
+        QueryResult<bool> exists = await control.QueryAsync(
             static (ControlMachine machine, int actor) => actor <= machine.State.Actors.Count,
             recipient,
             Read.Linearizable,
             cancellationToken).ConfigureAwait(false);
-        if (exists)
+        if (exists.IsGranted && exists.Value)
         {
             return await commit(operations).ConfigureAwait(false);
         }
 
-        Refusal refusal = read.IsGranted ? new(RefusalCode.NoSuchActor, (ulong)recipient) : read.Refusal;
+        Refusal refusal = exists.IsGranted ? new(RefusalCode.NoSuchActor, (ulong)recipient) : exists.Point.Refusal;
         return new DocumentReceipt { Outcome = Outcome.Refused, Refusal = refusal };
     }
 }

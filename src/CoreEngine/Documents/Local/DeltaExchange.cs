@@ -204,7 +204,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
                     && TextCompaction.IsDue(State, row),
                 default,
                 cancellationToken).ConfigureAwait(false);
-            if (isDue.Value)
+            if (isDue.IsGranted && isDue.Value)
             {
                 _ = await new DocumentText(document, path).CompactCoreAsync(cancellationToken).ConfigureAwait(false);
             }
@@ -263,9 +263,10 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         DocumentReceipt receipt = isOrdered
             ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
             : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
-        _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum % ClientChangeRule.Partial;
+        long sum = receipt.HasResult ? receipt.Sum : 0;
+        _applied += sum % ClientChangeRule.Partial;
         _commits += IsDone(receipt) ? 1 : 0;
-        _dropped = receipt.Sum >= ClientChangeRule.Partial ? new Refusal(RefusalCode.RefusedByType) : _dropped;
+        _dropped = sum >= ClientChangeRule.Partial ? new Refusal(RefusalCode.RefusedByType) : _dropped;
         if (receipt.Refusal.Code is not (RefusalCode.RefusedByType or RefusalCode.CounterOutOfRange
             or RefusalCode.ChangeTooLarge or RefusalCode.OperationMalformed) || batch is [{ Steps.IsEmpty: true }])
         {

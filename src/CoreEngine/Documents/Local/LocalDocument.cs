@@ -13,27 +13,6 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
 
-/// <summary>The outcome of a change to a <see cref="LocalDocument"/>.</summary>
-/// <param name="Refusal">Why nothing was changed; otherwise default.</param>
-/// <param name="Result">For a change, the result of its first operation. For an import, 1 if anything was new.</param>
-public readonly record struct LocalResult(Refusal Refusal, long Result = 0)
-{
-    /// <summary>Whether it was applied, in memory only.</summary>
-    public bool IsApplied => Refusal.Code == RefusalCode.None;
-
-    /// <summary>Whether an import replaced the document with that of a cluster that was restored, formatted again or
-    /// force-recovered. Changes that had been confirmed may be gone. Pending ones are kept, and must be sent again.
-    /// </summary>
-    public bool HistoryChanged { get; init; }
-
-    /// <summary>After <see cref="HistoryChanged"/>, how many pending changes referred to something that is gone. They
-    /// are still delivered, but may remove less or insert elsewhere.</summary>
-    public int AffectedChanges { get; init; }
-
-    /// <summary>How many pending changes an import moved to <see cref="LocalDocument.RefusedChanges"/>.</summary>
-    public int RefusedChanges { get; init; }
-}
-
 /// <summary>A document in memory, which needs no engine, disk or network. It exchanges deltas with replicas and with
 /// other local documents over a connection of your choice.</summary>
 /// <remarks>It is not thread-safe. Change its objects with <see cref="Commit"/> and read them through
@@ -222,7 +201,7 @@ public sealed class LocalDocument
     public LocalResult RetryRefused(int index, bool skipOrdered = false) =>
         _client.Retry(index, skipOrdered, WallNs) is not OperationRefusal.None and var refusal
             ? new LocalResult(new Refusal(DocumentCall.CodeOf(refusal)))
-            : default;
+            : LocalResult.Applied;
 
     /// <summary>Forgets the change at an index of <see cref="RefusedChanges"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">There is no such change.</exception>

@@ -40,7 +40,7 @@ public sealed class LocalTextEditor
             _session.Acknowledge();
         }
 
-        return default;
+        return LocalResult.Applied;
     }
 
     /// <summary>Merges what the document has received since the last pull. Unflushed edits stay.</summary>

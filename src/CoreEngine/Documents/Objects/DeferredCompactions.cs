@@ -60,10 +60,15 @@ internal sealed class DeferredCompactions
             Reading<bool> isDue = await text.Handle.Document.ReadAsync(
                 text.Handle.Path, (_, row) => TextCompaction.IsDue(text.Handle.Document.State, row), default, default)
                 .ConfigureAwait(false);
-            DocumentReceipt? written = isDue.Value ? await text.CompactCoreAsync(default).ConfigureAwait(false) : null;
+            if (!isDue.IsGranted || !isDue.Value)
+            {
+                continue;
+            }
+
+            DocumentReceipt? written = await text.CompactCoreAsync(default).ConfigureAwait(false);
 
             // The snapshot may have had to wait for later batches, or a concurrent removal may leave it behind.
-            if (isDue.Value && wait.Attempt < AttemptsMax)
+            if (wait.Attempt < AttemptsMax)
             {
                 Add(text, written is { Token.IsValid: true } ? written.Value.Token : isDue.Token, wait.Attempt + 1);
             }

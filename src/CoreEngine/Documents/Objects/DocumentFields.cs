@@ -112,8 +112,9 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
         ValueTask<Reading<IReadOnlyList<KeyValuePair<string, byte[]>>>> pending)
     {
         Reading<IReadOnlyList<KeyValuePair<string, byte[]>>> all = await pending.ConfigureAwait(false);
-        var fields = new SortedList<string, byte[]>(all.Value?.Count ?? 0, StrictUtf8.ByteOrder);
-        foreach ((string name, byte[] value) in all.Value ?? [])
+        IReadOnlyList<KeyValuePair<string, byte[]>> pairs = all.IsGranted ? all.Value ?? [] : [];
+        var fields = new SortedList<string, byte[]>(pairs.Count, StrictUtf8.ByteOrder);
+        foreach ((string name, byte[] value) in pairs)
         {
             fields.Add(name, value);
         }

@@ -32,7 +32,7 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
     {
         using HeapBudget.Reservation memory = NewReservation();
         Reading<TextFeed> feed = await FeedAsync(default, memory, read, cancellationToken).ConfigureAwait(false);
-        return With(feed, feed.Value?.Build(new EditorTable(), out _).ToString());
+        return With(feed, feed.IsGranted ? feed.Value!.Build(new EditorTable(), out _).ToString() : null);
     }
 
     /// <summary>Opens an editor with its own copy of the text. It holds no resources in the document.</summary>
@@ -60,9 +60,9 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         using HeapBudget.Reservation memory = NewReservation();
         Reading<TextFeed> feed =
             await FeedAsync(session.Position, memory, read, cancellationToken).ConfigureAwait(false);
-        if (feed.Value is not null)
+        if (feed.IsGranted)
         {
-            session.Pull(feed.Value, null);
+            session.Pull(feed.Value!, null);
         }
 
         return With(feed, feed.IsGranted ? new TextEditor(this, session) : null);
@@ -97,13 +97,13 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         using HeapBudget.Reservation memory = NewReservation();
         Reading<TextFeed> feed =
             await FeedAsync(default, memory, default, cancellationToken, CompactionFactor).ConfigureAwait(false);
-        if (feed.Value is null)
+        if (!feed.IsGranted)
         {
             return new DocumentReceipt { Outcome = Outcome.Refused, Refusal = feed.Refusal };
         }
 
         DocumentReceipt? last = null;
-        foreach ((OperationCode code, byte[] key, byte[] value) in TextCompaction.Plan(feed.Value))
+        foreach ((OperationCode code, byte[] key, byte[] value) in TextCompaction.Plan(feed.Value!))
         {
             DocumentChange change = new DocumentChange { FreesMemory = true }.Write(code, Handle.Path, key, value);
             DocumentReceipt receipt = await Handle.Document.CommitAsync(change, 1, cancellationToken)

@@ -87,7 +87,7 @@ public sealed class TextEditor
     {
         // Waits for the read level outside the gate, so that an unreachable replica does not hold up flushes.
         Reading<bool> reached = read == default
-            ? default
+            ? new(false, default, default, default)
             : await Document.ReadAsync(_target.Handle.Path, static (_, _) => true, read, cancellationToken)
                 .ConfigureAwait(true);
         if (!reached.IsGranted)
@@ -103,9 +103,9 @@ public sealed class TextEditor
                 await _target.FeedAsync(_session.Position, memory, default, cancellationToken).ConfigureAwait(true);
             feed = reached.Value && feed.IsGranted ? feed with { Guarantee = reached.Guarantee } : feed;
             List<TextPatch>? patches = null;
-            if (feed.Value is not null)
+            if (feed.IsGranted)
             {
-                _session.Pull(feed.Value, patches = []);
+                _session.Pull(feed.Value!, patches = []);
             }
 
             return DocumentText.With<IReadOnlyList<TextPatch>>(feed, patches);
@@ -135,7 +135,7 @@ public sealed class TextEditor
                     throw new InsufficientMemoryException($"Cannot pull the text: {pull.Refusal}");
                 }
 
-                if (pull.Value is { Count: > 0 } patches)
+                if (pull.IsGranted && pull.Value is { Count: > 0 } patches)
                 {
                     yield return patches;
                 }
@@ -202,8 +202,9 @@ public sealed class TextEditor
             (store, row) => (TextCompaction.IsDue(document.State, row), row < 0 ? 0 : store.Objects[row].Entries),
             default,
             cancellationToken).ConfigureAwait(false);
-        _untilCheck = int.Max(CheckEvery, state.Value.Entries / 8);
-        if (state.Value.IsDue)
+        (bool isDue, int entries) = state.IsGranted ? state.Value : default;
+        _untilCheck = int.Max(CheckEvery, entries / 8);
+        if (isDue)
         {
             _ = await _target.CompactCoreAsync(cancellationToken).ConfigureAwait(false);
         }

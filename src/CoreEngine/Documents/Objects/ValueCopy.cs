@@ -22,12 +22,13 @@ internal readonly struct ValueCopy(IBufferWriter<byte> destination)
 
     public ValueTask<Reading<bool>> FinishAsync(in Reading<ArraySegment<byte>> first)
     {
-        if (first.Value.Array is { } copy)
+        ArraySegment<byte> value = first.IsGranted ? first.Value : default;
+        if (value.Array is { } copy)
         {
-            destination.Write(first.Value.AsSpan());
+            destination.Write(value.AsSpan());
             ArrayPool<byte>.Shared.Return(copy);
         }
 
-        return new(new Reading<bool>(first.Value.Array is not null, first.Token, first.Guarantee, first.Refusal));
+        return new(new Reading<bool>(value.Array is not null, first.Token, first.Guarantee, first.Refusal));
     }
 }

@@ -83,7 +83,8 @@ internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents
         byte[] request = CallBody.Request(TimeoutMs, Encoding.UTF8.GetBytes(Service), body);
         ReadOnlyMemory<byte> reply = replica == host.Options.Replica
             ? await ReplyAsync(replica, body, default).ConfigureAwait(false)
-            : (await host.Shards[0].Rpc!.CallAsync(replica, request, TimeoutMs, default).ConfigureAwait(false)).Reply;
+            : await host.Shards[0].Rpc!.CallAsync(replica, request, TimeoutMs, default).ConfigureAwait(false)
+                is { Status: CallStatus.Replied } answer ? answer.Reply : default;
         return reply.Length == 2 * ids.Length
             ? [.. reply.ToArray().Chunk(2).Select(it => new Keeper(replica, (LoanState)it[0], it[1], Now))]
             : new Keeper[ids.Length];

@@ -15,4 +15,9 @@ public enum Outcome : byte
     /// <summary>The write is stored as requested, but not committed by consensus. It can be lost if the replicas that
     /// have it fail.</summary>
     Acknowledged = 3,
+
+    /// <summary>A change of a document is stored and visible on this replica, but too few others have confirmed it. It
+    /// keeps replicating, and is lost if this replica's disk fails first. Do not repeat it: wait for its copies with
+    /// <c>Document.WaitForCopiesAsync</c>.</summary>
+    LocalOnly = 4,
 }

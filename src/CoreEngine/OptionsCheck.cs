@@ -163,6 +163,7 @@ internal static class OptionsCheck
     internal static void Verify(string name, DocumentOptions options)
     {
         Verify(name, new GroupOptions { Group = options.Number, Snapshots = options.Snapshots });
+        Require(options.Copies is null or >= 1, nameof(options.Copies), "must be at least 1, or unset for a majority");
         Require(
             options.ClockDrift >= TimeSpan.Zero && options.ClockDrift <= TimeSpan.FromDays(1),
             nameof(options.ClockDrift),

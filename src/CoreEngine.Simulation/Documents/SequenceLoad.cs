@@ -175,7 +175,7 @@ internal sealed class SequenceLoad(World world)
     {
         int bootId = replica.BootId;
         replica.Wake();
-        DocumentReceipt receipt = await replica.Document!.Document!.CommitAsync(change).ConfigureAwait(false);
+        DocumentReceipt receipt = await replica.Document!.Document!.CommitAsync(change, 1).ConfigureAwait(false);
         if (receipt.Outcome != Outcome.Acknowledged || replica.BootId != bootId)
         {
             return false;

@@ -124,6 +124,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         _ = _meter.CreateObservableCounter(
             "coreengine.refusals", Refusals, unit: null, "Refused proposals and reads, by operation and code.");
         Count("coreengine.proposals.unknown", "Proposals whose outcome was Unknown.", () => _monitor.UnknownOutcomes);
+        Count("coreengine.documents.local_only", "Calls that returned LocalOnly.", () => _monitor.LocalOnlyOutcomes);
         Count("coreengine.reads.degraded", "Reads served by their fallback.", () => _loop.Shard.Counters.ReadsDegraded);
         Count("coreengine.samples.dropped", "Spans and latencies lost to slow listeners.", () => _samples.Dropped);
     }

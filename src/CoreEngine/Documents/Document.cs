@@ -13,8 +13,8 @@ namespace CoreEngine;
 
 /// <summary>A collection of replicated objects (delta-state CRDTs) that every replica can change without coordination
 /// and that converge to the same state. All members are thread-safe.</summary>
-/// <remarks>A change is durable on this replica before it is acknowledged or sent, and needs no majority. It becomes
-/// visible atomically, and only after everything its writer had seen. An object is identified by its name and its kind.
+/// <remarks>A change is acknowledged once a majority has it on disk. Without one it still takes effect, as LocalOnly.
+/// It becomes visible atomically, and only after everything its writer had seen. Its name and kind identify an object.
 /// Strings are stored as UTF-8; one with an unpaired surrogate causes an <see cref="ArgumentException"/>.</remarks>
 public sealed class Document
 {
@@ -98,6 +98,9 @@ public sealed class Document
     internal DocumentState State => _replication.Machine.State;
 
     internal int MemberCount => _replication.Members;
+
+    /// <inheritdoc cref="CopyQuorum.Resolve"/>
+    internal int Resolve(int? copies) => _replication.Waits.Quorum.Resolve(copies);
 
     /// <summary>Gets the document's status at this replica, or its last status if it has stopped.</summary>
     /// <remarks>For a named document it describes all named documents of its shard together.</remarks>
@@ -195,27 +198,56 @@ public sealed class Document
     /// <summary>Applies a change atomically: all of its operations or none.</summary>
     /// <param name="change">The change, which is copied before the call returns.</param>
     /// <param name="copies">How many replicas, including this one, must have the change on disk before it is
-    /// acknowledged. 0 acts as 1, because a change is validated only when it is applied. If there is nothing to change,
-    /// that many replicas must have the state in which this was decided.</param>
+    /// acknowledged. The default is <see cref="DocumentOptions.Copies"/>, or else a majority. 0 acts as 1. If there is
+    /// nothing to change, that many replicas must have the state in which this was decided.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
+    /// <returns>Acknowledged, Refused, Unknown, or LocalOnly if the copies are missing: as soon as no majority is
+    /// reachable, and otherwise after <see cref="EngineOptions.ProposalTimeout"/>.</returns>
     /// <exception cref="ArgumentException">The change uses objects of another document.</exception>
     /// <exception cref="ArgumentOutOfRangeException">The number of copies is negative or exceeds the number of
     /// members.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<DocumentReceipt> CommitAsync(
-        DocumentChange change, int copies = 1, CancellationToken cancellationToken = default)
+        DocumentChange change, int? copies = null, CancellationToken cancellationToken = default)
     {
         Check(change);
-        ArgumentOutOfRangeException.ThrowIfNegative(copies);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
+        int required = Resolve(copies);
         if (Admit(change) is { Code: not RefusalCode.None } refusal)
         {
             return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = refusal });
         }
 
         return GrantCheck.IsNeeded(Control, change)
-            ? WriteGrantAsync(change, copies, cancellationToken)
-            : WriteAsync(change.Operations, copies, cancellationToken);
+            ? WriteGrantAsync(change, required, cancellationToken)
+            : WriteAsync(change.Operations, required, cancellationToken);
+    }
+
+    /// <summary>Waits for the copies of a change that is stored here, even while no majority is reachable.</summary>
+    /// <param name="receipt">The receipt of a change to this document, at this replica, since it was opened. One that
+    /// is Refused or Unknown is returned as it is.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority, whatever
+    /// <see cref="DocumentOptions.Copies"/> says.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The receipt, which is successful if the change has the copies. It is LocalOnly after
+    /// <see cref="EngineOptions.ProposalTimeout"/>, and the call can then be repeated.</returns>
+    /// <exception cref="ArgumentException">The receipt is another document's, or the number of copies is out of range.
+    /// </exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<DocumentReceipt> WaitForCopiesAsync(
+        DocumentReceipt receipt, int? copies = null, CancellationToken cancellationToken = default)
+    {
+        int required = copies is null ? CopyQuorum.Majority : int.Max(1, Resolve(copies));
+        if (receipt.Outcome is Outcome.Refused or Outcome.Unknown)
+        {
+            return new(receipt);
+        }
+
+        return receipt.Token.Document == Number && receipt.BootId == _log.Runtime.Context.BootId
+            ? CopyAsync(receipt, required, CopyWait.Patient, cancellationToken)
+            : throw new ArgumentException(
+                $"The receipt is not of this replica's {Identity}, or of an earlier opening. To wait for the copies "
+                + "of all that this replica has, commit an empty DocumentChange.",
+                nameof(receipt));
     }
 
     /// <summary>Applies a change in a total order with the document's other ordered changes. Use it for unique names,
@@ -249,11 +281,11 @@ public sealed class Document
     }
 
     /// <summary>Applies the pending changes of a <see cref="LocalDocument"/>, skipping those that were imported before.
-    /// After an Unknown outcome the call can be repeated, at any replica.</summary>
+    /// After an Unknown or LocalOnly outcome the call can be repeated, at any replica.</summary>
     /// <remarks>A delta that changes a counter or a custom object is ordered as by <see cref="CommitInOrderAsync"/>,
     /// so that it counts once. An invalid delta is refused and changes nothing.</remarks>
     /// <param name="delta">From <see cref="LocalDocument.ExportPending"/>; copied before the call returns.</param>
-    /// <param name="copies">How many replicas, including this one, must have the changes on disk.</param>
+    /// <param name="copies">How many replicas must have the changes on disk; by default a majority.</param>
     /// <param name="options">How to treat the changes.</param>
     /// <param name="cancellationToken">Cancels the wait. Changes may still take effect.</param>
     /// <returns>A receipt whose result is the number of new changes. If it is successful and has a refusal, a change
@@ -263,14 +295,10 @@ public sealed class Document
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<DocumentReceipt> ImportAsync(
         ReadOnlySpan<byte> delta,
-        int copies = 1,
+        int? copies = null,
         DeltaOptions options = DeltaOptions.None,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentOutOfRangeException.ThrowIfNegative(copies);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
-        return new DeltaExchange(this, cancellationToken).ImportAsync(delta, copies, options);
-    }
+        CancellationToken cancellationToken = default) =>
+        new DeltaExchange(this, cancellationToken).ImportAsync(delta, Resolve(copies), options);
 
     /// <summary>Reads what a <see cref="LocalDocument"/> lacks, as a delta for <see cref="LocalDocument.Import"/>.
     /// </summary>
@@ -290,6 +318,31 @@ public sealed class Document
 
     [ThreadStatic]
     private static DocumentChange? _single;
+
+    /// <summary>Waits for the copies of a change that an earlier call has stored here.</summary>
+    /// <param name="copies">At least 1, or <see cref="CopyQuorum.Majority"/>.</param>
+    internal async ValueTask<DocumentReceipt> CopyAsync(
+        DocumentReceipt stored, int copies, CopyWait kind, CancellationToken cancellationToken)
+    {
+        // Peers confirm only our current actor's events, and those of a retired one are reapplied under new dots. The
+        // token of an empty change covers them all.
+        DocumentReceipt covering = stored.Token.Dot is { IsValid: true } dot && dot.Actor == State.Actor
+            ? stored
+            : await WriteAsync([], 1, cancellationToken).ConfigureAwait(false);
+        if (covering.Outcome is Outcome.Refused or Outcome.Unknown)
+        {
+            return stored with { Outcome = Outcome.LocalOnly, Refusal = covering.Refusal };
+        }
+
+        if (kind == CopyWait.Patient && covering.Token != stored.Token && State.Lost > 0)
+        {
+            // A change was refused on being reapplied, and it may be this one.
+            return stored with { Outcome = Outcome.Unknown, Refusal = default };
+        }
+
+        return await new CopiesStep(_replication, stored).StartAsync(covering.Token, copies, kind, cancellationToken)
+            .ConfigureAwait(false);
+    }
 
     /// <summary>Compacts a text once a deletion is closed, even if this handle has been closed by then.</summary>
     internal void CompactLater(byte[] path, long deleted, DocumentToken deletion)

@@ -124,13 +124,13 @@ public sealed class DocumentCatalog
     /// <remarks>Its handles then refuse calls with <see cref="RefusalCode.DocumentDeleted"/>. Opening the name at a
     /// replica that has seen the deletion creates a new, empty document.</remarks>
     /// <param name="name">The document's name.</param>
-    /// <param name="copies">How many replicas, including this one, must have the deletion on disk.</param>
+    /// <param name="copies">How many replicas must have the deletion on disk; by default a majority.</param>
     /// <param name="cancellationToken">Cancels the wait. The deletion may still take effect.</param>
     /// <returns>A receipt whose result is 1, or 0 if this replica has no such document.</returns>
     /// <exception cref="ArgumentException">The name is invalid, or the number of copies is out of range.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
     public async ValueTask<DocumentReceipt> DeleteAsync(
-        string name, int copies = 1, CancellationToken cancellationToken = default)
+        string name, int? copies = null, CancellationToken cancellationToken = default)
     {
         byte[] key = KeyOf(name);
         Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);

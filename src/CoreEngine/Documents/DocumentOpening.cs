@@ -121,6 +121,7 @@ internal sealed class DocumentOpening(
             Rights = new RightsLease(
                 loop.Shard, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
+        document.Waits.Quorum.Configured = options.Copies;
         var port = new ControlClientPort(loop, control, document);
         document.ControlClient = new ControlClient(port, new ControlClientOptions(
             document.Id,

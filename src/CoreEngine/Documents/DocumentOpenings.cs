@@ -128,6 +128,7 @@ internal sealed class DocumentOpenings
             turns.Spares.Remove(options.Number);
             var closing = new Lazy<Task>(() => CloseAsync(document));
             document.CloseLog = () => closing.Value;
+            document.Replication.Waits.Quorum.Lingers = () => Spares?.Hurry();
 
             // A document needs no peer to serve. Health reports the changes that none has.
             await (Spares?.PlaceAsync(opening, cancellationToken) ?? Task.CompletedTask)

@@ -11,6 +11,12 @@ public sealed record DocumentOptions
     /// IDs.</summary>
     public required uint Number { get; init; }
 
+    /// <summary>How many replicas, including this one, must have a change on disk before it is acknowledged, unless the
+    /// call gives its own number. The default, null, is a majority.</summary>
+    /// <remarks>1 suits an offline-first application: a replica acknowledges changes without its peers, and they are
+    /// lost if its disk fails before they replicate. A number above that of the members means all of them.</remarks>
+    public int? Copies { get; init; }
+
     /// <summary>How far a change's timestamp may be ahead of this replica's clock. The default is 500 ms.</summary>
     /// <remarks>A change beyond that, and the changes that follow it, are held back and their writer is logged. They
     /// are accepted once the sender's clock is within this bound again.</remarks>

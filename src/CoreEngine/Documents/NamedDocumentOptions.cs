@@ -9,6 +9,9 @@ public sealed record NamedDocumentOptions
 {
     private static readonly DocumentOptions Defaults = new() { Number = 1 };
 
+    /// <inheritdoc cref="DocumentOptions.Copies"/>
+    public int? Copies { get; init; }
+
     /// <inheritdoc cref="DocumentOptions.ClockDrift"/>
     public TimeSpan ClockDrift { get; init; } = Defaults.ClockDrift;
 
@@ -37,6 +40,7 @@ public sealed record NamedDocumentOptions
     internal DocumentOptions ToOptions(uint number) => new()
     {
         Number = number,
+        Copies = Copies,
         ClockDrift = ClockDrift,
         EventBytes = EventBytes,
         ReportEvery = ReportEvery,

@@ -107,7 +107,7 @@ internal static class NamedDocuments
 
     /// <summary>If there is nothing to delete, an empty change still gives the caller a token and its copies.</summary>
     internal static ValueTask<DocumentReceipt> DeleteAsync(
-        Document partition, string name, byte[] key, int copies, CancellationToken cancellationToken)
+        Document partition, string name, byte[] key, int? copies, CancellationToken cancellationToken)
     {
         ulong generation = DirectoryOf(partition).Find(name)?.Generation ?? 0;
         DocumentChange change = DocumentDirectory.Exists(generation)

@@ -108,6 +108,9 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         return contact.IsReachable(shard.FreshNow()) ? (true, contact.UpNs) : (false, contact.ContactNs);
     }
 
+    /// <summary>Any thread: whether a replica has been connected since this shard started.</summary>
+    internal bool HasMet(uint replica) => Find(replica) is not null;
+
     /// <summary>Any thread.</summary>
     internal ReplicaStatus StatusOf(uint replica)
     {

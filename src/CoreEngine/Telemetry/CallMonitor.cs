@@ -23,12 +23,15 @@ internal sealed class CallMonitor(SamplePublisher publisher, SampleQueue queue, 
     /// <summary>The sampled proposals in flight, by slot.</summary>
     private readonly Dictionary<uint, SampleStart> _proposals = [];
     private long _unknown;
+    private long _localOnly;
 
     internal SamplePublisher Publisher => publisher;
 
     internal long UnknownOutcomes => Volatile.Read(ref _unknown);
 
-    internal long Failures => _refusals.Sum() + UnknownOutcomes;
+    internal long LocalOnlyOutcomes => Volatile.Read(ref _localOnly);
+
+    internal long Failures => _refusals.Sum() + UnknownOutcomes + LocalOnlyOutcomes;
 
     internal long Refusals(Operation operation, RefusalCode code) => Volatile.Read(ref Counter(operation, code));
 
@@ -73,6 +76,8 @@ internal sealed class CallMonitor(SamplePublisher publisher, SampleQueue queue, 
             _ = Interlocked.Increment(ref _unknown);
         }
     }
+
+    internal void CountLocalOnly() => Interlocked.Increment(ref _localOnly);
 
     /// <summary>Records a proposal that was refused before it was queued. It has no latency.</summary>
     internal void RefusedAtOnce(string group, in Receipt receipt)

@@ -32,21 +32,13 @@ internal sealed class AntiEntropy
     /// <summary>The other members.</summary>
     internal IReadOnlyList<SyncPeer> Peers => _sync.Peers;
 
-    /// <summary>The number of replicas, including this one, known to have an event on disk.</summary>
-    internal int HoldersOf(ulong dot)
+    /// <summary>Has the next tick request a digest from each connected peer that has sent none.</summary>
+    internal void RequestMissingDigests(long nowNs)
     {
-        int holders = _sync.Document.Vector.Covers(dot) ? 1 : 0;
         foreach (SyncPeer peer in _sync.Peers)
         {
-            if (peer.HasSecondWriter)
-            {
-                continue;
-            }
-
-            holders += peer.Known.Covers(dot) ? 1 : 0;
+            peer.DigestAtNs = peer is { IsUp: true, HasSentDigest: false } ? nowNs : peer.DigestAtNs;
         }
-
-        return holders;
     }
 
     /// <summary>Whether a replica is one of the other members.</summary>

@@ -85,6 +85,7 @@ internal sealed class DocumentCall
                 _ => default,
             },
             History = document.History,
+            BootId = document.Log.Context.BootId,
             Result = Varint.UnZigZag(result),
             Sum = Varint.UnZigZag(sum),
             Copies = 1,

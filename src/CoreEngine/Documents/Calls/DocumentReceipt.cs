@@ -9,9 +9,10 @@ namespace CoreEngine;
 /// <summary>The outcome of a change to a document.</summary>
 public readonly record struct DocumentReceipt
 {
-    /// <summary>Acknowledged: the change is applied and has the requested copies. Committed: it is ordered by
-    /// <see cref="Document.CommitInOrderAsync"/>. Refused: it has no effect. Unknown: a timeout or shutdown came first;
-    /// if <see cref="Copies"/> is not 0, the change is applied here and must not be repeated.</summary>
+    /// <summary>Acknowledged: the change is applied and has the required copies. Committed: it is ordered by
+    /// <see cref="Document.CommitInOrderAsync"/>. LocalOnly: it is applied, but has too few copies so far. Refused: it
+    /// has no effect. Unknown: a timeout or shutdown came first. If <see cref="Copies"/> is not 0, the change is
+    /// applied here and must not be repeated.</summary>
     public Outcome Outcome { get; init; }
 
     /// <summary>The change's last event, which follows everything its writer had seen. Not valid if an ordinary change
@@ -36,8 +37,8 @@ public readonly record struct DocumentReceipt
     /// <summary>The proof of a committed change's position in the order; otherwise default.</summary>
     public CommitCertificate Certificate { get; init; }
 
-    /// <summary>Why the change was refused. With an Unknown outcome, it can be TooFewCopies, or RightsExpired if the
-    /// lease ended during the write.</summary>
+    /// <summary>Why the change was refused. With LocalOnly it is TooFewCopies. With Unknown it can be RightsExpired,
+    /// if the lease ended during the write.</summary>
     public Refusal Refusal { get; init; }
 
     /// <summary>A token for reads at any replica that must see this change. If there was nothing to write, it covers
@@ -46,6 +47,9 @@ public readonly record struct DocumentReceipt
         (Basis.IsValid ? Basis : new(Coordinate.Document, Coordinate.Dot)) with { History = History };
 
     internal ulong History { get; init; }
+
+    /// <summary>The opening of the document that applied the change.</summary>
+    internal uint BootId { get; init; }
 
     /// <summary>For a change that wrote no event, the state that made it unnecessary.</summary>
     internal DocumentToken Basis { get; init; }
@@ -81,7 +85,7 @@ public readonly record struct DocumentReceipt
             CultureInfo.InvariantCulture,
             $"Committed at {Coordinate}, proven by voters {Certificate.Voters:b}, {Guarantee}"),
         Outcome.Refused => $"Refused ({Refusal})",
-        _ when Refusal.Code == RefusalCode.TooFewCopies => $"Unknown ({Refusal})",
+        Outcome.LocalOnly => $"LocalOnly ({Refusal})",
         _ => "Unknown: not decided in time; it may or may not take effect",
     };
 

@@ -2,6 +2,8 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
+using System.Linq;
+using System.Numerics;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
@@ -29,6 +31,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     /// <summary>Waits that were started and that the shard has not seen yet.</summary>
     private readonly ConcurrentQueue<Wait> _arrivals = new();
     private readonly List<Wait> _waits = [];
+    private readonly List<Wait> _copyWaits = [];
     private readonly VersionVector _vector = new();
     private readonly ByteBuffer _body = new(64);
 
@@ -42,6 +45,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
     /// <summary>The next timeout or repeated request. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
+
+    internal CopyQuorum Quorum { get; } = new(document, sync);
 
     private Refusal Stopped => new(document.Log.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted);
 
@@ -58,17 +63,20 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     };
 
     /// <summary>Starts waiting until enough replicas have everything that a token covers on disk.</summary>
-    internal Wait ForCopies(in DocumentToken token, int copies) => ForCopies(new Wait(null), token, copies);
+    internal Wait ForCopies(in DocumentToken token, int copies) =>
+        ForCopies(new Wait(null), token, copies, CopyWait.Fresh);
 
     /// <summary>Starts waiting until the local state satisfies a read.</summary>
     internal Wait ForState(DocumentRead read) => ForState(new Wait(null), read);
 
     /// <summary>Waits for copies without allocating.</summary>
-    internal ValueTask<WaitResult> CopiesAsync(in DocumentToken token, int copies, CancellationToken cancellationToken)
+    /// <param name="copies">A number, or <see cref="CopyQuorum.Majority"/>.</param>
+    internal ValueTask<WaitResult> CopiesAsync(
+        in DocumentToken token, int copies, CopyWait kind, CancellationToken cancellationToken)
     {
         var pooled = PooledWait.Rent();
         ValueTask<WaitResult> result = pooled.AwaitAsync(cancellationToken);
-        _ = ForCopies(pooled.Wait, token, copies);
+        _ = ForCopies(pooled.Wait, token, copies, kind);
         return result;
     }
 
@@ -91,7 +99,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
         DeadlineNs = long.MaxValue;
         int kept = 0;
-        ulong round = 0;
+        ulong round = _copyWaits.Count > 0 ? PollCopies(nowNs) : 0;
         for (int i = 0; i < _waits.Count; i++)
         {
             Wait wait = _waits[i];
@@ -104,7 +112,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
             else
             {
                 DeadlineNs = long.Min(DeadlineNs, wait.DeadlineNs);
-                round = wait.NeedsVectors ? wait.Round : round;
+                round = wait.NeedsVectors ? ulong.Max(round, wait.Round) : round;
                 _waits[kept++] = wait;
             }
         }
@@ -135,12 +143,13 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     internal void EndAll()
     {
         EndArrivals();
-        foreach (Wait wait in _waits)
+        foreach (Wait wait in _waits.Concat(_copyWaits))
         {
             End(wait, Stopped);
         }
 
         _waits.Clear();
+        _copyWaits.Clear();
         DeadlineNs = long.MaxValue;
     }
 
@@ -168,12 +177,17 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
             {
                 wait.Accept(header.From, round, _vector);
             }
+
+            foreach (Wait wait in _copyWaits)
+            {
+                wait.Accept(header.From, round, _vector);
+            }
         }
     }
 
-    private Wait ForCopies(Wait wait, in DocumentToken token, int copies)
+    private Wait ForCopies(Wait wait, in DocumentToken token, int copies, CopyWait kind)
     {
-        (wait.Token, wait.Copies) = (token, copies);
+        (wait.Token, wait.Copies, wait.Kind) = (token, copies, kind);
         return Start(wait, default);
     }
 
@@ -218,21 +232,89 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     {
         wait.DeadlineNs = document.Loop.Shard.Now + document.Loop.Shard.ProposalTimeoutNs;
         wait.Round = _round + 1;
-        wait.Generation = GenerationOf(wait.Token.Dot);
-        _waits.Add(wait);
+
+        // The event of an older change may have been replaced already, if its actor is retired.
+        bool isDoubtful = wait.Kind != CopyWait.Fresh && machine.State.Ends.ContainsKey(wait.Token.Dot.Actor);
+        wait.Generation = isDoubtful ? ulong.MaxValue : GenerationOf(wait.Token.Dot);
+        (wait.Copies > 0 ? _copyWaits : _waits).Add(wait);
     }
 
-    private void End(Wait wait, Refusal refusal)
+    /// <summary>Ends the waits for copies that have enough, have timed out or are hopeless.</summary>
+    /// <returns>The latest round of version vectors that one of the others needs, or 0.</returns>
+    private ulong PollCopies(long nowNs)
+    {
+        Quorum.FollowMembers();
+        ulong available = Quorum.FindAvailable();
+        bool isCutOff = !Quorum.IsEnough(available, 0, CopyQuorum.Majority);
+        (int kept, int copiesMax, ulong round) = (0, 1, 0);
+        Wait? lacking = null;
+        for (int i = 0; i < _copyWaits.Count; i++)
+        {
+            Wait wait = _copyWaits[i];
+            bool isDue = nowNs >= wait.DeadlineNs;
+            if ((isDue || isCutOff || !wait.Follows(lacking)) && TryEnd(wait, isDue, isCutOff ? available : null))
+            {
+                continue;
+            }
+
+            lacking ??= wait.Generation == ulong.MaxValue ? null : wait;
+            copiesMax = wait.Copies == CopyQuorum.Majority ? copiesMax : int.Max(copiesMax, wait.Copies);
+            round = wait.NeedsVectors ? wait.Round : round;
+            _copyWaits[kept++] = wait;
+        }
+
+        _copyWaits.RemoveRange(kept, _copyWaits.Count - kept);
+        if (_copyWaits is [var oldest, ..])
+        {
+            DeadlineNs = long.Min(oldest.DeadlineNs, Quorum.Prompt(copiesMax, BeginningOf(oldest)));
+        }
+
+        return round;
+    }
+
+    /// <param name="available">If they are no majority, the replicas that can still confirm a change.</param>
+    private bool TryEnd(Wait wait, bool isDue, ulong? available)
+    {
+        ulong holders = FindHolders(wait);
+        bool isEnough = Quorum.IsEnough(holders, wait.Holders, wait.Copies);
+        bool isHopeless = available is { } mask && wait.Kind != CopyWait.Patient
+            && !Quorum.IsEnough(mask | holders, BitOperations.PopCount(mask | holders), wait.Copies);
+        if (!isEnough && isDue && wait.Token.Dot.IsValid)
+        {
+            Quorum.RecordTimeout(wait.Token.Dot, BeginningOf(wait));
+        }
+
+        if (isEnough || isDue || isHopeless)
+        {
+            End(wait, isEnough ? default : new(RefusalCode.TooFewCopies), isInTurn: true);
+        }
+
+        return isEnough || isDue || isHopeless;
+    }
+
+    private long BeginningOf(Wait wait) => wait.DeadlineNs - document.Loop.Shard.ProposalTimeoutNs;
+
+    /// <param name="isInTurn">The caller resumes with the turn's others, so that their next changes share a write.
+    /// </param>
+    private void End(Wait wait, Refusal refusal, bool isInTurn = false)
     {
         _ = Interlocked.Decrement(ref _count);
-        wait.Refusal = refusal;
-        if (wait.Owner is { } pooled)
+
+        // Whatever has ended a wait for copies, its change is stored.
+        wait.Refusal = wait.Copies > 0 && refusal.Code != RefusalCode.None
+            ? new(RefusalCode.TooFewCopies, (ulong)wait.Holders, (ulong)Quorum.CountOf(wait.Copies, wait.Holders))
+            : refusal;
+        if (wait.Owner is not { } pooled)
         {
-            document.Loop.Shard.Workers.Run(pooled);
+            _ = wait.Done.TrySetResult(refusal.Code == RefusalCode.None);
+        }
+        else if (isInTurn)
+        {
+            document.Loop.Shard.Completions.Add(pooled);
         }
         else
         {
-            _ = wait.Done.TrySetResult(refusal.Code == RefusalCode.None);
+            document.Loop.Shard.Workers.Run(pooled);
         }
     }
 
@@ -250,39 +332,34 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     }
 
     /// <summary>Positive for a token of an earlier history. A later one waits: this replica may be outdated.</summary>
-    private int AgeOf(Wait wait) =>
-        wait.Copies == 0 && wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
+    private int AgeOf(Wait wait) => wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
 
     private bool IsReached(Wait wait)
     {
-        if (wait.Copies > 0)
-        {
-            wait.Holders = CountHolders(wait);
-            return wait.Holders >= wait.Copies;
-        }
-
         VersionVector vector = machine.State.Vector;
         return wait.Missing <= 0 && wait.Token.IsCoveredBy(vector) && vector.Includes(wait.Wanted);
     }
 
-    private int CountHolders(Wait wait)
+    /// <summary>Returns the mask of the replicas that have a wait's events, and updates their count.</summary>
+    private ulong FindHolders(Wait wait)
     {
-        if (wait.Token.Dot is { IsValid: true } dot)
-        {
-            // In a directory restored from an older copy, another event can replace this one under the same dot.
-            bool isReplaced = machine.State.Ends.ContainsKey(dot.Actor) && GenerationOf(dot) != wait.Generation;
-            return isReplaced ? 1 : int.Max(1, sync.HoldersOf(dot.Value));
-        }
-
-        int holders = 1;
-        for (int i = 0; i < sync.Peers.Count; i++)
+        // In a directory restored from an older copy, another event can replace this one under the same dot.
+        Dot dot = wait.Token.Dot;
+        bool isReplaced =
+            dot.IsValid && machine.State.Ends.ContainsKey(dot.Actor) && GenerationOf(dot) != wait.Generation;
+        bool isHere = !isReplaced && (!dot.IsValid || machine.State.Vector.Covers(dot.Value));
+        (ulong mask, int count) = isHere ? (Quorum.Self, 1) : (0, 0);
+        for (int i = 0; i < sync.Peers.Count && !isReplaced; i++)
         {
             SyncPeer peer = sync.Peers[i];
-            bool hasAll = wait.Replied.Contains(peer.Id) || wait.Token.IsCoveredBy(peer.Known);
-            holders += hasAll && !peer.HasSecondWriter ? 1 : 0;
+            if (!peer.HasSecondWriter && (wait.Token.IsCoveredBy(peer.Known) || wait.Replied.Contains(peer.Id)))
+            {
+                (mask, count) = (mask | Quorum.BitOf(peer.Id), count + 1);
+            }
         }
 
-        return holders;
+        wait.Holders = int.Max(1, count);
+        return mask;
     }
 
     private ulong GenerationOf(Dot dot) => dot.IsValid ? machine.State.Boots.At(dot.Actor, dot.Sequence) : 0;
@@ -301,6 +378,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
         /// <summary>The replicas that must have the events; 0 when waiting for a state.</summary>
         internal int Copies { get; set; }
+
+        internal CopyWait Kind { get; set; }
 
         /// <summary>The replicas known to have them, including this one.</summary>
         internal int Holders { get; set; } = 1;
@@ -331,9 +410,14 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         /// <summary>Peers acknowledge our own events by themselves, but not those of other replicas.</summary>
         internal bool NeedsVectors => Copies > 0 ? !Token.Dot.IsValid : Missing > 0;
 
+        /// <summary>Whether it must lack copies, because an earlier event of the same actor does.</summary>
+        internal bool Follows(Wait? lacking) => lacking is not null && lacking.Copies == Copies
+            && lacking.Token.Dot is { IsValid: true } earlier && Token.Dot is var dot
+            && dot.Actor == earlier.Actor && dot.Sequence >= earlier.Sequence;
+
         internal void Reset()
         {
-            (Token, Copies, Holders, Missing, Refusal) = (default, 0, 1, 0, default);
+            (Token, Copies, Kind, Holders, Missing, Refusal) = (default, 0, default, 1, 0, default);
             Wanted.Clear();
             Replied.Clear();
         }

@@ -80,18 +80,5 @@ internal readonly struct DocumentWrite(
     }
 
     private ValueTask<DocumentReceipt> AwaitCopiesAsync(in DocumentReceipt made) =>
-        PooledCall<CopiesStep, WaitResult, DocumentReceipt>.Start(
-            document.Waits.CopiesAsync(made.Token, copies, cancellationToken), new CopiesStep(made, copies));
-
-    private readonly struct CopiesStep(DocumentReceipt made, int copies) : ICallStep<WaitResult, DocumentReceipt>
-    {
-        public ValueTask<DocumentReceipt> FinishAsync(in WaitResult first) => new(first.Holders >= copies
-            ? made with { Copies = first.Holders }
-            : made with
-            {
-                Outcome = Outcome.Unknown,
-                Copies = first.Holders,
-                Refusal = new Refusal(RefusalCode.TooFewCopies, (ulong)first.Holders, (ulong)copies),
-            });
-    }
+        new CopiesStep(document, made).StartAsync(made.Token, copies, CopyWait.Fresh, cancellationToken);
 }

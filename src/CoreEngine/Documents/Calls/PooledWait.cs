@@ -13,7 +13,7 @@ internal readonly record struct WaitResult(int Holders, Refusal Refusal);
 
 /// <summary>A reusable wait and its awaitable. Only the engine awaits it, exactly once.</summary>
 /// <remarks>A cancelled one is not reused, because the shard holds it until it times out.</remarks>
-internal sealed class PooledWait : IValueTaskSource<WaitResult>, IThreadPoolWorkItem
+internal sealed class PooledWait : IValueTaskSource<WaitResult>, IThreadPoolWorkItem, IResumable
 {
     private const int Pending = 0;
     private const int Completed = 1;
@@ -34,6 +34,13 @@ internal sealed class PooledWait : IValueTaskSource<WaitResult>, IThreadPoolWork
         {
             _core.SetResult(new WaitResult(Wait.Holders, Wait.Refusal));
         }
+    }
+
+    void IResumable.Resume() => Execute();
+
+    void IResumable.PrefetchState()
+    {
+        // The continuation is a pooled call, which prefetches its own caller.
     }
 
     public WaitResult GetResult(short token)

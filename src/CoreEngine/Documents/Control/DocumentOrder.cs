@@ -156,10 +156,10 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         }
 
         // Every replica needs the change's local dependencies to apply it, so a majority must have them first.
-        int majority = (document.Members / 2) + 1;
-        DocumentToken own = document.TokenOf(attempt.Own);
-        int held = await document.HeldByAsync(own, majority, cancellationToken).ConfigureAwait(false);
-        return held < majority
+        WaitResult held = await document.Waits
+            .CopiesAsync(document.TokenOf(attempt.Own), CopyQuorum.Majority, CopyWait.Fresh, cancellationToken)
+            .ConfigureAwait(false);
+        return held.Refusal.Code != RefusalCode.None
             ? new Refusal(RefusalCode.NoQuorum, (ulong)(document.Loop.Shard.ProposalTimeoutNs / 1_000_000))
             : default;
     }
@@ -173,6 +173,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             Outcome = Outcome.Committed,
             Coordinate = new DagCoordinate(document.Id, new Dot(0, last)),
             History = document.History,
+            BootId = document.Log.Context.BootId,
             Result = attempt.Result,
             Sum = attempt.Sum,
             Copies = BitOperations.PopCount(receipt.Certificate.Voters),

@@ -107,8 +107,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         for (int start = 0, count; start < changes.Count; start += count)
         {
             count = BatchLength(changes, start);
-            last = await CommitAsync(changes.GetRange(start, count), start + count < changes.Count ? 1 : copies)
-                .ConfigureAwait(false);
+            last = await CommitAsync(changes.GetRange(start, count)).ConfigureAwait(false);
             if (!IsDone(last))
             {
                 // Refused would promise that nothing took effect.
@@ -121,13 +120,12 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             document.CompactLater(path, deleted, last.Token);
         }
 
-        if (changes.Count == 0 || last.Copies < copies)
+        // An empty change stands for the present state, which has the changes that were imported before.
+        last = changes.Count > 0 ? last : await document.CommitAsync(new(), 1, cancellationToken).ConfigureAwait(false);
+        bool hasCopies = last.Copies >= copies || (last.Outcome, copies) is (Outcome.Committed, CopyQuorum.Majority);
+        if (IsDone(last) && !hasCopies)
         {
-            // An empty change waits until enough replicas have the present state.
-            DocumentReceipt held = await document.CommitAsync(new(), copies, cancellationToken).ConfigureAwait(false);
-            last = changes.Count == 0 ? held
-                : IsDone(held) ? last with { Copies = held.Copies }
-                : held with { Outcome = Outcome.Unknown };
+            last = await document.CopyAsync(last, copies, CopyWait.Late, cancellationToken).ConfigureAwait(false);
         }
 
         refusal = IsDone(last) ? _dropped : last.Refusal;
@@ -251,7 +249,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     /// <summary>Commits changes. One that cannot be applied would block every later change of its client, so the
     /// ledger records its refusal instead, from which the client learns to set it aside.</summary>
     private async Task<DocumentReceipt> CommitAsync(
-        List<ClientChange> batch, int copies, bool mayOrder = true, RefusalCode refused = RefusalCode.None)
+        List<ClientChange> batch, bool mayOrder = true, RefusalCode refused = RefusalCode.None)
     {
         var change = new DocumentChange();
         foreach (ClientChange imported in batch)
@@ -262,7 +260,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         bool isOrdered = _isOrdered && mayOrder;
         DocumentReceipt receipt = isOrdered
             ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
-            : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
+            : await document.CommitAsync(change, 1, cancellationToken).ConfigureAwait(false);
         long sum = receipt.HasResult ? receipt.Sum : 0;
         _applied += sum % ClientChangeRule.Partial;
         _commits += IsDone(receipt) ? 1 : 0;
@@ -275,10 +273,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
         if (batch.Count > 1)
         {
-            receipt = await CommitAsync(batch[..(batch.Count / 2)], 1).ConfigureAwait(false);
-            return IsDone(receipt)
-                ? await CommitAsync(batch[(batch.Count / 2)..], copies).ConfigureAwait(false)
-                : receipt;
+            receipt = await CommitAsync(batch[..(batch.Count / 2)]).ConfigureAwait(false);
+            return IsDone(receipt) ? await CommitAsync(batch[(batch.Count / 2)..]).ConfigureAwait(false) : receipt;
         }
 
         if (isOrdered && receipt.Refusal.Code == RefusalCode.ChangeTooLarge && !batch[0].NeedsOrderIn(Mode))
@@ -286,10 +282,10 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             // Its client checked it against the larger limit of an unordered change.
             return _options.HasFlag(DeltaOptions.InOrder)
                 ? receipt
-                : await CommitAsync(batch, copies, mayOrder: false).ConfigureAwait(false);
+                : await CommitAsync(batch, mayOrder: false).ConfigureAwait(false);
         }
 
         _dropped = receipt.Refusal;
-        return await CommitAsync([batch[0].WithoutSteps()], copies, mayOrder, _dropped.Code).ConfigureAwait(false);
+        return await CommitAsync([batch[0].WithoutSteps()], mayOrder, _dropped.Code).ConfigureAwait(false);
     }
 }

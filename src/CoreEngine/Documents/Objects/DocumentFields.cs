@@ -25,23 +25,23 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
     /// <summary>Writes a field. The receipt's result is 1 if it had a value before.</summary>
     /// <param name="field">The field's name.</param>
     /// <param name="value">The new value.</param>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> SetAsync(
-        string field, string value, int copies = 1, CancellationToken cancellationToken = default) =>
+        string field, string value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
 
     /// <inheritdoc cref="SetAsync"/>
     public ValueTask<DocumentReceipt> SetBytesAsync(
-        string field, ReadOnlySpan<byte> value, int copies = 1, CancellationToken cancellationToken = default) =>
+        string field, ReadOnlySpan<byte> value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
 
     /// <summary>Removes a field if this replica has it, in which case the receipt's result is 1.</summary>
     /// <param name="field">The field's name.</param>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
-        string field, int copies = 1, CancellationToken cancellationToken = default) =>
+        string field, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, field), copies, cancellationToken);
 
     /// <summary>Reads a field's value, or null if it has none.</summary>

@@ -22,12 +22,12 @@ public readonly record struct DocumentGrowingSet : IDocumentObject, IHasHandle
 
     /// <inheritdoc cref="DocumentSet.AddAsync"/>
     public ValueTask<DocumentReceipt> AddAsync(
-        string element, int copies = 1, CancellationToken cancellationToken = default) =>
+        string element, int? copies = null, CancellationToken cancellationToken = default) =>
         _set.AddAsync(element, copies, cancellationToken);
 
     /// <inheritdoc cref="DocumentSet.AddAsync"/>
     public ValueTask<DocumentReceipt> AddBytesAsync(
-        ReadOnlySpan<byte> element, int copies = 1, CancellationToken cancellationToken = default) =>
+        ReadOnlySpan<byte> element, int? copies = null, CancellationToken cancellationToken = default) =>
         _set.AddBytesAsync(element, copies, cancellationToken);
 
     /// <inheritdoc cref="DocumentSet.ContainsAsync(string, DocumentRead, CancellationToken)"/>

@@ -21,28 +21,28 @@ public readonly record struct DocumentList : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Inserts a value. The receipt's result is the <see cref="ItemId.Value"/> of the new item.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> InsertAsync(
-        ItemPosition position, string value, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemPosition position, string value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(
             Document.Rent().Insert(this, ItemId.New(), position, value), copies, cancellationToken);
 
     /// <summary>Moves an item.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> MoveAsync(
-        ItemId item, ItemPosition position, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemId item, ItemPosition position, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Move(this, item, position), copies, cancellationToken);
 
     /// <summary>Replaces a value. Among concurrent writes, the latest wins.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> SetAsync(
-        ItemId item, string value, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemId item, string value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, item, value), copies, cancellationToken);
 
     /// <summary>Removes an item. The receipt's result is 1 if this replica had it.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
-        ItemId item, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemId item, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, item), copies, cancellationToken);
 
     /// <summary>Reads one item, or null if there is none with this ID.</summary>

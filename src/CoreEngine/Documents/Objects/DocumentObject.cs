@@ -22,12 +22,12 @@ public readonly record struct DocumentObject : IDocumentObject, IHasHandle
     /// <param name="operation">The operation code defined by the type. An ordered operation is refused with NeedsOrder:
     /// use <see cref="Document.CommitInOrderAsync"/>.</param>
     /// <param name="argument">Passed to the type; copied before the call returns.</param>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> DoAsync(
         byte operation,
         ReadOnlyMemory<byte> argument = default,
-        int copies = 1,
+        int? copies = null,
         CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Do(this, operation, argument.Span), copies, cancellationToken);
 

@@ -30,9 +30,9 @@ public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Adds an amount, which may be negative. The receipt's result is the new value at this replica.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> AddAsync(
-        long amount, int copies = 1, CancellationToken cancellationToken = default) =>
+        long amount, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
 
     /// <summary>Reads the value. If concurrent changes together exceed 64 bits, it is the nearest limit.</summary>
@@ -54,25 +54,25 @@ public readonly record struct DocumentSet : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Adds an element. The receipt's result is 1 if it was new at this replica.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> AddAsync(
-        string element, int copies = 1, CancellationToken cancellationToken = default) =>
+        string element, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
 
     /// <inheritdoc cref="AddAsync"/>
     public ValueTask<DocumentReceipt> AddBytesAsync(
-        ReadOnlySpan<byte> element, int copies = 1, CancellationToken cancellationToken = default) =>
+        ReadOnlySpan<byte> element, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
 
     /// <summary>Removes an element. The receipt's result is 1 if it was present at this replica.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
-        string element, int copies = 1, CancellationToken cancellationToken = default) =>
+        string element, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
 
     /// <inheritdoc cref="RemoveAsync"/>
     public ValueTask<DocumentReceipt> RemoveBytesAsync(
-        ReadOnlySpan<byte> element, int copies = 1, CancellationToken cancellationToken = default) =>
+        ReadOnlySpan<byte> element, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
 
     /// <summary>Reads whether the set contains an element.</summary>
@@ -146,9 +146,9 @@ public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Turns the flag on or off. The receipt's result is 1 if that changed it at this replica.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> SetAsync(
-        bool isOn, int copies = 1, CancellationToken cancellationToken = default) =>
+        bool isOn, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, isOn), copies, cancellationToken);
 
     /// <summary>Reads whether the flag is on.</summary>
@@ -216,9 +216,9 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
     public DocumentTree Tree(string key) => new(Handle.Owner, Under(ObjectKind.Tree, key));
 
     /// <summary>Removes a key, with everything that this replica has seen under it.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
-        string key, int copies = 1, CancellationToken cancellationToken = default) =>
+        string key, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, key), copies, cancellationToken);
 
     /// <summary>Reads the keys that hold data, sorted by their UTF-8 bytes.</summary>

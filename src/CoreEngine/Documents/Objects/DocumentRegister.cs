@@ -22,14 +22,14 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Writes the value.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> SetAsync(
-        string value, int copies = 1, CancellationToken cancellationToken = default) =>
+        string value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
 
     /// <inheritdoc cref="SetAsync"/>
     public ValueTask<DocumentReceipt> SetBytesAsync(
-        ReadOnlySpan<byte> value, int copies = 1, CancellationToken cancellationToken = default) =>
+        ReadOnlySpan<byte> value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
 
     /// <summary>Reads the value as UTF-8 text, or null if there is none. If the register keeps several values, this is

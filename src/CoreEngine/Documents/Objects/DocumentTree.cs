@@ -20,29 +20,29 @@ public readonly record struct DocumentTree : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Inserts a value. The receipt's result is the <see cref="ItemId.Value"/> of the new node.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> InsertAsync(
-        ItemPosition position, string value, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemPosition position, string value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(
             Document.Rent().Insert(this, ItemId.New(), position, value), copies, cancellationToken);
 
     /// <summary>Moves a node with its descendants.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> MoveAsync(
-        ItemId node, ItemPosition position, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemId node, ItemPosition position, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Move(this, node, position), copies, cancellationToken);
 
     /// <summary>Replaces a value. Among concurrent writes, the latest wins.</summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> SetAsync(
-        ItemId node, string value, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemId node, string value, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, node, value), copies, cancellationToken);
 
     /// <summary>Moves a node to <see cref="ItemId.Trash"/>, from where it can be moved back until it is purged.
     /// </summary>
-    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="copies">How many replicas must have the change on disk; by default a majority.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
-        ItemId node, int copies = 1, CancellationToken cancellationToken = default) =>
+        ItemId node, int? copies = null, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, node), copies, cancellationToken);
 
     /// <summary>Reads one node, or null if there is none with this ID.</summary>

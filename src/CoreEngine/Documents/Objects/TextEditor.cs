@@ -5,6 +5,7 @@ using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Text;
@@ -43,15 +44,15 @@ public sealed class TextEditor
 
     /// <summary>Stores the edits made before this call. Up to 128 KiB of them become visible atomically.</summary>
     /// <remarks>If the flush is refused, cancelled or has an unknown outcome, the next one includes its edits. They
-    /// never apply twice.</remarks>
-    /// <param name="copies">How many replicas, including this one, must have the edits on disk.</param>
+    /// never apply twice. After LocalOnly they are stored, and a later acknowledged flush covers them.</remarks>
+    /// <param name="copies">How many replicas must have the edits on disk; by default a majority.</param>
     /// <param name="cancellationToken">Cancels the wait. The edits may still be stored.</param>
     /// <exception cref="ArgumentOutOfRangeException">The number of copies is negative or exceeds the number of
     /// members.</exception>
-    public async ValueTask<DocumentReceipt> FlushAsync(int copies = 1, CancellationToken cancellationToken = default)
+    public async ValueTask<DocumentReceipt> FlushAsync(
+        int? copies = null, CancellationToken cancellationToken = default)
     {
-        ArgumentOutOfRangeException.ThrowIfNegative(copies);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, Document.MemberCount);
+        int required = Document.Resolve(copies);
         _session.Seal();
         DocumentReceipt receipt;
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -64,20 +65,13 @@ public sealed class TextEditor
             _ = _gate.Release();
         }
 
-        if (copies < 2 || receipt.Outcome != Outcome.Acknowledged)
+        if (required < 2 || receipt.Outcome != Outcome.Acknowledged)
         {
             return receipt;
         }
 
         // Outside the gate, so that waiting for an unreachable replica does not hold up pulls and other flushes.
-        DocumentReceipt copied =
-            await Document.CommitAsync(new DocumentChange(), copies, cancellationToken).ConfigureAwait(false);
-        return receipt with
-        {
-            Outcome = copied.Outcome == Outcome.Acknowledged ? Outcome.Acknowledged : Outcome.Unknown,
-            Copies = int.Max(receipt.Copies, copied.Copies),
-            Refusal = copied.Refusal,
-        };
+        return await Document.CopyAsync(receipt, required, CopyWait.Late, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Merges what this replica has received since the last pull. Unflushed edits stay.</summary>

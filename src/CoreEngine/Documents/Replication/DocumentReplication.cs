@@ -361,11 +361,6 @@ internal sealed class DocumentReplication : ISyncPort
         },
         lost);
 
-    /// <summary>Any thread: waits until enough replicas, including this one, have a token's events on disk.</summary>
-    /// <returns>How many had them when the wait ended; fewer than requested after a timeout.</returns>
-    internal async Task<int> HeldByAsync(DocumentToken token, int copies, CancellationToken cancellationToken) =>
-        (await _waits.CopiesAsync(token, copies, cancellationToken).ConfigureAwait(false)).Holders;
-
     /// <summary>Any thread: waits until the local state satisfies a read.</summary>
     internal async Task<Refusal> ReachAsync(DocumentRead read, CancellationToken cancellationToken) =>
         (await _waits.StateAsync(read, cancellationToken).ConfigureAwait(false)).Refusal;

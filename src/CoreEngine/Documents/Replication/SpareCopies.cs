@@ -9,7 +9,7 @@ using CoreEngine.Lifecycle;
 namespace CoreEngine.Documents;
 
 /// <summary>Sees that a peer has each numbered document open that is open here, or was closed with unconfirmed changes.
-/// Ordinary replication does the rest. Thread-safe.</summary>
+/// If changes wait for more copies, further peers open it. Ordinary replication does the rest. Thread-safe.</summary>
 /// <remarks>One round runs at a time, and only after documents, their contents or the links have changed.</remarks>
 internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, DocumentLoans loans)
 {
@@ -27,6 +27,9 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     private readonly HashSet<uint> _tried = [];
     private readonly HashSet<uint> _stalled = [];
     private Dictionary<uint, Keeper> _keepers = [];
+
+    /// <summary>The further keepers of the documents whose changes wait for more than two copies.</summary>
+    private HashSet<(uint Id, uint Replica)> _further = [];
     private DocumentOpening[] _open = [];
     private uint[] _peers = [];
 
@@ -76,6 +79,16 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
         lock (_gate)
         {
             (_dueNs, _retryNs) = (long.Min(_dueNs, Now + (IsEager ? 0 : PauseNs)), 0);
+            StartIfDue();
+        }
+    }
+
+    /// <summary>A change is waiting for copies.</summary>
+    internal void Hurry()
+    {
+        lock (_gate)
+        {
+            _dueNs = long.Min(_dueNs, Now);
             StartIfDue();
         }
     }
@@ -235,7 +248,10 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
         }
 
         await RecheckAsync().ConfigureAwait(false);
-        uint[] marked = [.. Turns.OnlyCopies.Ids.Where(documents.IsStored).Except(host.ListDeclared().Keys)];
+
+        // Every replica opens a declared document, except during the deployment that adds it.
+        IEnumerable<uint> shared = host.ListDeclared().Keys.Where(id => QuorumOf(id) is not { HasLackedPeers: true });
+        uint[] marked = [.. Turns.OnlyCopies.Ids.Where(documents.IsStored).Except(shared)];
         _open = [.. marked.Select(documents.Find).OfType<DocumentOpening>().Where(static it => !it.IsBorrowed)];
         _peers = marked is [] && handover.Ids is [] && _keepers.Count == 0
             ? []
@@ -296,16 +312,42 @@ internal sealed class SpareCopies(IEngineHost host, DocumentOpenings documents, 
     private async Task<bool> ChooseKeepersAsync(uint[] ids, uint[] heirs, HashSet<uint> handed)
     {
         Dictionary<uint, Keeper> sent = _keepers;
+        HashSet<(uint, uint)> further = _further;
         uint[] up = Array.FindAll(_peers, peer => host.Loop.PeerMonitor!.ReachOf(peer).IsUp);
         Keeper[][] replies = await Task.WhenAll(up.Select(peer => loans.RequestAsync(
             peer,
             ids,
-            id => sent.GetValueOrDefault(id).Lender == peer || (heirs.Contains(peer) && handed.Contains(id)))))
+            id => sent.GetValueOrDefault(id).Lender == peer || further.Contains((id, peer))
+                || (heirs.Contains(peer) && handed.Contains(id)))))
             .ConfigureAwait(false);
         _keepers = ids.Index().ToDictionary(static it => it.Item, it => Choose(
             sent.GetValueOrDefault(it.Item), replies.Select(reply => reply[it.Index])));
+        _further = [.. ids.Index().SelectMany(it => ChooseFurther(it.Item, replies.Select(reply => reply[it.Index])))];
         _stalled.UnionWith(from it in _keepers.Values where Now - it.SinceNs > StallNs select it.Replica);
-        return _keepers.All(it => !it.Value.IsAwaited && it.Value.Lender == sent.GetValueOrDefault(it.Key).Lender);
+        return _further.SetEquals(further)
+            && _keepers.All(it => !it.Value.IsAwaited && it.Value.Lender == sent.GetValueOrDefault(it.Key).Lender);
+    }
+
+    private CopyQuorum? QuorumOf(uint id) => documents.Find(id)?.Replication?.Waits.Quorum;
+
+    /// <summary>Adds peers to a document's keeper, until its changes can get the copies that they wait for.</summary>
+    private IEnumerable<(uint, uint)> ChooseFurther(uint id, IEnumerable<Keeper> replies)
+    {
+        if (QuorumOf(id) is not { Demand: > 0 } quorum)
+        {
+            yield break;
+        }
+
+        Keeper[] offers = [.. replies.Where(static it => it.State > LoanState.Full)];
+        HashSet<uint> holders =
+            [.. from it in offers where it.Lender == 0 || it.Replica == _keepers[id].Replica select it.Replica];
+        foreach (Keeper offer in offers.OrderByDescending(it => (quorum.IsVoter(it.Replica), it.State)))
+        {
+            if (!quorum.MeetsDemand(holders) && holders.Add(offer.Replica))
+            {
+                yield return (id, offer.Replica);
+            }
+        }
     }
 
     private Keeper Choose(Keeper last, IEnumerable<Keeper> offers)

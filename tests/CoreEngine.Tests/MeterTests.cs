@@ -24,6 +24,7 @@ public sealed class MeterTests
         "coreengine.digest.divergences",
         "coreengine.digest.ties",
         "coreengine.disk.latency",
+        "coreengine.documents.local_only",
         "coreengine.elections",
         "coreengine.fault_tolerance",
         "coreengine.feed.consumers",

@@ -140,7 +140,8 @@ internal static class RunCommand
         };
 
         // Documents tolerate only crashes, so a Byzantine engine has none.
-        await using ServedDocument? document = config.IsHotStuff ? null : ServedDocument.Begin(engine, console.Log);
+        await using ServedDocument? document =
+            config.IsHotStuff ? null : ServedDocument.Begin(engine, console.Log, config.DocumentCopies);
         var state = new ServerState(
             new ServedEngine(engine, options), group, memory, config.ConnectionsMax, console.Log)
         {

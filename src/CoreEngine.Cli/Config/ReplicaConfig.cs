@@ -130,6 +130,9 @@ internal sealed record ReplicaConfig
 
     internal long? MemoryBudgetBytes { get; init; }
 
+    /// <inheritdoc cref="DocumentOptions.Copies"/>
+    internal int? DocumentCopies { get; init; }
+
     /// <inheritdoc cref="SnapshotOptions.RetainFor"/>
     internal long RetainLogSeconds { get; init; }
 

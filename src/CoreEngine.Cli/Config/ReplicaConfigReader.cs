@@ -21,7 +21,7 @@ internal static class ReplicaConfigReader
         + "diskRing, peerTransport, fabricProvider, fabricInterface, trustedNetwork, connectionsMax, "
         + "tlsCertificate, tlsKey, tlsTrust, clientTlsCertificate, clientTlsKey, clientPasswordFile, "
         + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, retainLogSeconds, retainLogBytes, "
-        + "memoryBudgetBytes, protocol, keys, roundsPerLeader, "
+        + "memoryBudgetBytes, documentCopies, protocol, keys, roundsPerLeader, "
         + "allowUnauthenticatedPeers, replicas, address, zone, preferredZones, leaderFollowsWriters, gridFailures, "
         + "inSyncTimeoutMs, minInSync, backupDirectory";
 
@@ -157,6 +157,7 @@ internal static class ReplicaConfigReader
                 "tlsTrust" => config with { TlsTrust = fields.Text() },
                 "tlsReloadSeconds" => config with { TlsReloadSeconds = fields.Whole() },
                 "memoryBudgetBytes" => config with { MemoryBudgetBytes = fields.Number(1 << 20, long.MaxValue) },
+                "documentCopies" => config with { DocumentCopies = (int)fields.Number(1, Limits.ReplicasMax) },
                 "maxMemoryBytes" => config with { MaxMemoryBytes = fields.Number(1 << 20, 1 << 30) },
                 "retainLogSeconds" => config with { RetainLogSeconds = fields.Number(0, int.MaxValue) },
                 "retainLogBytes" => config with { RetainLogBytes = fields.Number(0, long.MaxValue) },

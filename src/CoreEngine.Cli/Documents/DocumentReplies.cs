@@ -8,12 +8,13 @@ namespace CoreEngine.Cli.Documents;
 /// <summary>Encodes document results as RESP.</summary>
 internal static class DocumentReplies
 {
-    /// <summary>Writes the reply to a locally durable change, as Redis does for the unprefixed command.</summary>
+    /// <summary>Writes the reply to an acknowledged change, as Redis does for the unprefixed command.</summary>
     internal static void Write(RespWriter output, CommandCode code, int operations, in DocumentReceipt receipt)
     {
         switch (code)
         {
             case CommandCode.DocumentWrite:
+            case CommandCode.DocumentCopies:
                 output.SimpleString("OK"u8);
                 break;
             case CommandCode.DocumentAdd:

@@ -69,7 +69,7 @@ internal sealed class DocumentSession
         _pending[Count++] = new Pending(document.CommitAsync(_change), code, _change.Count);
     }
 
-    /// <summary>Waits until all are durable here and writes their replies in order.</summary>
+    /// <summary>Waits for the outcomes of all, and writes their replies in order.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     internal async ValueTask SettleAsync(RespWriter output)
     {
@@ -82,7 +82,7 @@ internal sealed class DocumentSession
         Count = 0;
     }
 
-    /// <summary>Edits a text, and answers once the edit is durable here.</summary>
+    /// <summary>Edits a text, and answers once the edit has its outcome.</summary>
     internal async ValueTask SpliceAsync(RespReader reader, Document document, RespWriter output) => Answer(
         output, new Pending(default, CommandCode.DocumentSplice, 1), await _texts.SpliceAsync(reader, document));
 
@@ -145,6 +145,11 @@ internal sealed class DocumentSession
                 break;
             case CommandCode.DocumentKeys:
                 Answer(output, await document.KeysAsync(), DocumentReplies.Write);
+                break;
+            case CommandCode.DocumentCopies:
+                // An empty change stands for all that this replica has, whichever connection wrote it.
+                DocumentReceipt all = await document.CommitAsync(_change.Clear(), copies: 1);
+                Answer(output, new Pending(default, code, 0), await document.WaitForCopiesAsync(all));
                 break;
             default:
                 Invariant.Holds(code == CommandCode.DocumentWait);
@@ -262,6 +267,12 @@ internal sealed class DocumentSession
             case Outcome.Acknowledged:
                 _written = receipt.Token.IsValid ? receipt.Token : _written;
                 DocumentReplies.Write(output, change.Code, change.Operations, receipt);
+                break;
+            case Outcome.LocalOnly:
+                _written = receipt.Token.IsValid ? receipt.Token : _written;
+                output.Error(
+                    "LOCALONLY the change is stored here, but too few replicas have it; do not repeat it: "u8
+                    + "C.COPIES waits for them"u8);
                 break;
             case Outcome.Refused:
                 RefusalReply.Write(output, receipt.Refusal);

@@ -48,10 +48,11 @@ internal sealed class ServedDocument : IAsyncDisposable
     /// <summary>Begins to open it.</summary>
     /// <param name="engine">Disposed after this.</param>
     /// <param name="log">Receives a message if opening fails.</param>
-    internal static ServedDocument Begin(Engine engine, Action<string> log)
+    /// <param name="copies">See <see cref="DocumentOptions.Copies"/>.</param>
+    internal static ServedDocument Begin(Engine engine, Action<string> log, int? copies = null)
     {
         var served = new ServedDocument(engine);
-        served.Opening = served.OpenAsync(log);
+        served.Opening = served.OpenAsync(new() { Number = Number, Copies = copies }, log);
         return served;
     }
 
@@ -62,16 +63,14 @@ internal sealed class ServedDocument : IAsyncDisposable
         _end.Dispose();
     }
 
-    private async Task OpenAsync(Action<string> log)
+    private async Task OpenAsync(DocumentOptions options, Action<string> log)
     {
         bool isRetryable = true;
         while (isRetryable && Document is null)
         {
             try
             {
-                Volatile.Write(
-                    ref _document,
-                    await _engine.OpenDocumentAsync(Name, new DocumentOptions { Number = Number }, _end.Token));
+                Volatile.Write(ref _document, await _engine.OpenDocumentAsync(Name, options, _end.Token));
             }
             catch (EngineOpenException error)
             {

@@ -49,7 +49,7 @@ internal sealed class TextCommands
         DocumentReceipt receipt = await editor.FlushAsync();
 
         // After a failure, the editor would send the refused edit along with the next one.
-        _open = receipt.Outcome == Outcome.Acknowledged ? (key, editor) : null;
+        _open = receipt.Outcome is Outcome.Acknowledged or Outcome.LocalOnly ? (key, editor) : null;
         return receipt with { Result = editor.Text.CodePointCount };
     }
 }

@@ -48,6 +48,7 @@ internal enum CommandCode : byte
     DocumentKeys,
     DocumentToken,
     DocumentWait,
+    DocumentCopies,
     DocumentSplice,
     DocumentText,
     MGet,

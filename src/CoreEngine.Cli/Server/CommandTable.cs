@@ -98,6 +98,7 @@ internal static class CommandTable
         new(CommandCode.DocumentKeys, CommandKind.DocumentRead, "c.keys", 1, 1),
         new(CommandCode.DocumentToken, CommandKind.DocumentRead, "c.token", 1, 1),
         new(CommandCode.DocumentWait, CommandKind.DocumentRead, "c.wait", 2, 2),
+        new(CommandCode.DocumentCopies, CommandKind.DocumentRead, "c.copies", 1, 1),
         new(CommandCode.DocumentSplice, CommandKind.DocumentEdit, "c.splice", 5, 5),
         new(CommandCode.DocumentText, CommandKind.DocumentRead, "c.text", 2, 2),
         new(CommandCode.Del, CommandKind.Write, "unlink", 2, 0),

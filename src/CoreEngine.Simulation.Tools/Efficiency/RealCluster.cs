@@ -143,7 +143,7 @@ internal sealed class RealCluster : IDisposable
     {
         BinaryPrimitives.WriteUInt64LittleEndian(_command, Raft!.NextValue());
         Wake(id);
-        return Raft[id].Document!.Document!.Register(register).SetBytesAsync(_command.AsSpan(0, bytes)).AsTask();
+        return Raft[id].Document!.Document!.Register(register).SetBytesAsync(_command.AsSpan(0, bytes), 1).AsTask();
     }
 
     /// <summary>Goes to the next instant at which anything happens, but not beyond a limit.</summary>

@@ -25,6 +25,9 @@ internal sealed class DocumentCaller : IDisposable
 
     internal uint Replica { get; }
 
+    /// <summary>How many changes the replica has stored without reaching a majority.</summary>
+    internal int LocalOnly { get; private set; }
+
     internal static async Task<DocumentCaller> ConnectAsync(ServerProcess replica, CancellationToken stop) =>
         new(replica.Replica, await RespConnection.ConnectAsync(replica.Client, Patience, stop));
 
@@ -44,12 +47,24 @@ internal sealed class DocumentCaller : IDisposable
             : throw Unexpected(command, reply);
     }
 
+    /// <summary>Makes a change that the replica must store, with or without a majority.</summary>
+    internal async Task StoreAsync(params string[] command)
+    {
+        if (await TryAsync(command) is { } error)
+        {
+            throw new ClusterException($"replica {Replica} answered {string.Join(' ', command.Take(3))}: {error}");
+        }
+    }
+
     /// <summary>One command that may be refused.</summary>
-    /// <returns>The error's text; null when it was done.</returns>
+    /// <returns>The error's text; null when it was done, at least at this replica.</returns>
     internal async Task<string?> TryAsync(params string[] command)
     {
         RespReply reply = await _connection.CallAsync(command);
-        return reply.Type == RespReplyType.Error ? reply.String : null;
+        string? error = reply.Type == RespReplyType.Error ? reply.String : null;
+        bool isLocalOnly = error?.StartsWith("LOCALONLY ", StringComparison.Ordinal) == true;
+        LocalOnly += isLocalOnly ? 1 : 0;
+        return isLocalOnly ? null : error;
     }
 
     /// <summary>What the document looks like at this replica; null while it is not open.</summary>

@@ -12,6 +12,9 @@ internal sealed class MergeResults
     /// <summary>The error of a majority write at the partitioned replica; null if it committed.</summary>
     internal string? OrderedWrite { get; set; }
 
+    /// <summary>The changes that the partitioned replica reported as having too few copies.</summary>
+    internal int LocalOnly { get; set; }
+
     /// <summary>Items that each replica sold during the partition.</summary>
     internal IReadOnlyList<int> Sold { get; set; } = [];
 
@@ -59,6 +62,11 @@ internal static class MergeReport
         if (results.OrderedWrite is null)
         {
             yield return "a write that needs a majority was committed without one";
+        }
+
+        if (results.LocalOnly == 0)
+        {
+            yield return "the partitioned replica acknowledged changes that only it had";
         }
 
         if (results.Apart.Select(static view => view.Digest).Distinct().Count() == 1)

@@ -120,6 +120,8 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         _results.Apart = await LookAsync();
         screen.Note(
             $"sold {string.Join(" + ", _results.Sold)} pieces, and refused {TooMany} more at every replica: no rights");
+        _results.LocalOnly = _editors[^1].LocalOnly;
+        screen.Note($"replica 3 alone: {_results.LocalOnly} changes are stored, and answered LOCALONLY");
         screen.Note($"replica 3 alone: SET through the log is answered \"{Short(_results.OrderedWrite)}\"");
         screen.Note(MergeScreen.Summary(_results.Apart));
     }
@@ -130,19 +132,19 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     private static async Task<int> SellAsync(DocumentCaller at, CancellationToken stop)
     {
         // Bread is taken out on both sides; milk is taken out on one while it is put in again on the other.
-        _ = await at.NumberAsync("C.SREM", Cart, "bread");
-        _ = await (at.Replica == DemoCluster.ReplicaCount
-            ? at.NumberAsync("C.SREM", Cart, "milk")
-            : at.NumberAsync("C.SADD", Cart, "milk"));
+        await at.StoreAsync("C.SREM", Cart, "bread");
+        await (at.Replica == DemoCluster.ReplicaCount
+            ? at.StoreAsync("C.SREM", Cart, "milk")
+            : at.StoreAsync("C.SADD", Cart, "milk"));
         int sold = 0;
         int refused = 0;
         using var pace = new PeriodicTimer(VisitEvery);
         for (int visit = 0; visit < VisitsPerReplica; visit++)
         {
-            _ = await at.NumberAsync("C.INCR", Visits);
+            await at.StoreAsync("C.INCR", Visits);
             if (visit % 20 == 0)
             {
-                _ = await at.NumberAsync("C.SADD", Cart, $"gift {visit / 20} of replica {at.Replica}");
+                await at.StoreAsync("C.SADD", Cart, $"gift {visit / 20} of replica {at.Replica}");
             }
 
             if (refused < TooMany)

@@ -33,7 +33,7 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
 
         await UntilAsync(
             "the document did not open", () => AllAsync(static view => view is { Actor: > 0, Links: 2 }), stop);
-        _ = await SpliceAsync(0, 0, 0, Draft);
+        await SpliceAsync(0, 0, 0, Draft);
         await UntilAsync("the draft did not replicate", AreEqualAsync, stop);
         _ = await ShowAsync("Three processes share one text");
 
@@ -61,14 +61,14 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
         {
             for (int i = 0; i < Phrases[replica].Length; i++)
             {
-                _ = await SpliceAsync(replica, Draft.Length - 1 + i, 0, Phrases[replica][i..(i + 1)]);
+                await SpliceAsync(replica, Draft.Length - 1 + i, 0, Phrases[replica][i..(i + 1)]);
             }
 
             await UntilAsync(
                 "replicas 1 and 2 differed", async () => await ReadAsync() is var all && all[0] == all[1], stop);
         }
 
-        _ = await SpliceAsync(Phrases.Length - 1, Draft.IndexOf(Removed, StringComparison.Ordinal), Removed.Length, "");
+        await SpliceAsync(Phrases.Length - 1, Draft.IndexOf(Removed, StringComparison.Ordinal), Removed.Length, "");
     }
 
     private List<string> Report(string[] apart, string[] merged)
@@ -77,6 +77,7 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
         (string Name, bool Holds)[] checks =
         [
             ("the two sides differed during the partition", apart[0] != apart[^1]),
+            ("replica 3 reported each of its edits as LOCALONLY", _callers[^1].LocalOnly == Phrases[^1].Length + 1),
             ("all replicas have the same text", merged.Distinct().Count() == 1),
             ("no phrase is lost or interleaved", Phrases.All(one => merged[0].Contains(one, StringComparison.Ordinal))),
             ("the deletion took effect", merged[0].Length == Draft.Length - Removed.Length + typed),
@@ -85,8 +86,8 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
         return [.. checks.Where(static check => !check.Holds).Select(static check => check.Name)];
     }
 
-    private Task<long> SpliceAsync(int replica, int offset, int count, string text) =>
-        _callers[replica].NumberAsync("C.SPLICE", Key, $"{offset}", $"{count}", text);
+    private Task SpliceAsync(int replica, int offset, int count, string text) =>
+        _callers[replica].StoreAsync("C.SPLICE", Key, $"{offset}", $"{count}", text);
 
     private Task<string[]> ReadAsync() =>
         Task.WhenAll(_callers.Select(static caller => caller.TextAsync("C.TEXT", Key)));

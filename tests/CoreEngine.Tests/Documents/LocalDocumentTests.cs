@@ -49,6 +49,39 @@ public sealed class LocalDocumentTests
     }
 
     [Fact]
+    public void Saving_includes_the_unflushed_edits_of_every_editor()
+    {
+        SharedText kept = _a.Edit(_a.Text("kept")).Text;
+        kept.Insert(0, "hello");
+        _a.Edit(_a.Text("dropped")).Text.Insert(0, "world");
+        GC.Collect();
+        Assert.Equal(("hello", "world"), (Saved("kept"), Saved("dropped")));
+        kept.Delete(0, 1);
+        Assert.Equal("ello", Saved("kept"));
+
+        string? Saved(string name) => LocalDocument.Load(_a.Save()).View.Read(_a.Text(name));
+    }
+
+    [Fact]
+    public void Saving_never_omits_edits_without_telling_the_caller()
+    {
+        for (int size = 100_000; size >= 1000; size /= 10)
+        {
+            while (_a.Commit(new DocumentChange().Set(_a.Register("filler"), new byte[size])).IsApplied)
+            {
+            }
+        }
+
+        LocalTextEditor editor = _a.Edit(_a.Text("text"));
+        editor.Text.Insert(0, new string('x', 2000));
+        Assert.Throws<InvalidOperationException>(_a.Save);
+        Assert.Equal(RefusalCode.TooManyPendingChanges, editor.Flush().Refusal.Code);
+        Assert.NotEmpty(_a.Save());
+        _a.DiscardPending();
+        Assert.Equal(2000, LocalDocument.Load(_a.Save()).View.Read(_a.Text("text"))?.Length);
+    }
+
+    [Fact]
     public void Copies_of_one_saved_document_count_separately()
     {
         Commit(_a, new DocumentChange().Add(_a.Counter("n"), 1));

@@ -56,6 +56,9 @@ public sealed class SharedText
 
     internal TextUndo? Undo { get; set; }
 
+    /// <summary>Called during each local edit. It must not use the text.</summary>
+    internal Action? Editing { get; set; }
+
     /// <summary>Whether a document takes and applies the updates.</summary>
     internal bool IsInDocument { get; init; }
 
@@ -269,6 +272,7 @@ public sealed class SharedText
         run.Right = next.IsNone || next.Run.IsSettled ? 0 : next.Run.Id;
         ulong first = run.Id;
         Undo?.RecordInsertion(first, points);
+        Editing?.Invoke();
         for (; points > TextRun.LengthMax; points -= TextRun.LengthMax)
         {
             int units = CodePoints.UnitsOf(text, TextRun.LengthMax);
@@ -287,6 +291,7 @@ public sealed class SharedText
     internal void DeleteAt(RunSpot spot, int count)
     {
         Undo?.RecordDeletion(spot, count);
+        Editing?.Invoke();
         _outbox.AddDeletion(spot.Id, count);
         Tree.Delete(spot, count);
     }

@@ -60,6 +60,9 @@ public sealed class LocalDocument
 
     internal ClientState Client => _client;
 
+    /// <summary>The editors that have edits to flush. The others are not kept alive.</summary>
+    internal List<LocalTextEditor> Unflushed { get; } = [];
+
     private long WallNs => Clock.GetUtcNow().ToUnixTimeMilliseconds() * 1_000_000;
 
     private DocumentMap Top { get; } = new(null, []);
@@ -173,8 +176,15 @@ public sealed class LocalDocument
             new Refusal(since is null ? RefusalCode.DeltaInvalid : RefusalCode.DeltaForeign).ToString());
     }
 
-    /// <summary>Returns the whole document with its pending and refused changes, for <see cref="Load"/>.</summary>
-    public byte[] Save() => _client.Export(new ClientVersion(), withRefused: true);
+    /// <summary>Flushes all editors, and returns the whole document with its pending and refused changes, for
+    /// <see cref="Load"/>.</summary>
+    /// <exception cref="InvalidOperationException">An editor's edits exceed the limit of pending changes, and its
+    /// <see cref="LocalTextEditor.Flush"/> has not reported that.</exception>
+    public byte[] Save()
+    {
+        Array.ForEach([.. Unflushed], static editor => editor.FlushToSave());
+        return _client.Export(new ClientVersion(), withRefused: true);
+    }
 
     /// <summary>Merges a delta from a replica or another client, entirely or not at all. Repeating it is harmless.
     /// </summary>

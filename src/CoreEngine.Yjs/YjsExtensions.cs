@@ -97,6 +97,7 @@ public static class YjsExtensions
 
     /// <summary>Stores an update and sends it to the room's clients, as if a client had made it. Creates the room if
     /// it does not exist, also after a deletion. Repeating the call is harmless.</summary>
+    /// <returns>A task that succeeds once a majority has the update on disk.</returns>
     /// <param name="engine">An engine for which <see cref="MapYjs"/> was called.</param>
     /// <param name="room">The room's name.</param>
     /// <param name="update">As from <c>Y.encodeStateAsUpdate</c>. It is copied before the call returns.</param>
@@ -106,7 +107,7 @@ public static class YjsExtensions
     /// <exception cref="InvalidOperationException"><see cref="MapYjs"/> was not called.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
     /// <exception cref="System.IO.IOException">The room is full or was deleted meanwhile, or the write failed or has
-    /// too few copies.</exception>
+    /// too few copies so far. Without a majority that is thrown at once, and the update still takes effect.</exception>
     public static async Task ApplyYjsUpdateAsync(
         this Engine engine,
         string room,

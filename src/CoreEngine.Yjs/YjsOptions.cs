@@ -51,8 +51,8 @@ public sealed record YjsOptions
     /// and one result is stored, which needs a majority. The room's clients wait for that.</summary>
     public Func<string, CancellationToken, ValueTask<byte[]?>>? Seed { get; init; }
 
-    /// <summary>Runs at the replica that received a new update, once it is stored. Its sender waits for up to 30
-    /// seconds. Calls for different senders run concurrently, and a failure is logged.</summary>
+    /// <summary>Runs at the replica that received a new update, once it is on that replica's disk. Its sender
+    /// waits for up to 30 seconds. Calls for different senders run concurrently, and a failure is logged.</summary>
     public Func<YjsChange, ValueTask>? OnChange { get; init; }
 
     /// <summary>Whether a room keeps deleted content, as <c>gc: false</c> does in Yjs. Once it is true for a room, that
@@ -64,7 +64,9 @@ public sealed record YjsOptions
     public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
 
     /// <summary>How many replicas, at most all members, must store a client's edits before its next messages are read.
-    /// If too few do so in time, the client is disconnected. The default is 1.</summary>
+    /// If too few do so in time, the client is disconnected. The default is 1, so that people keep editing at a cut-off
+    /// replica. Confirmations and <see cref="YjsExtensions.ApplyYjsUpdateAsync"/> wait for a majority in any case,
+    /// unless <see cref="NamedDocumentOptions.Copies"/> is set.</summary>
     public int Copies { get; init; } = 1;
 
     /// <summary>The size up to which a room accepts insertions, which also limits a message with edits. From 1 KiB to

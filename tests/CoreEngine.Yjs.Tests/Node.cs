@@ -29,6 +29,7 @@ internal static class Node
         string[] sources =
         [
             .. Directory.GetFiles(Path.Combine(SourceTree.Root, "src/samples/Editor/client"), "package*.json"),
+            Path.Combine(SourceTree.Root, "src/samples/Editor/client/saved.js"),
             .. Directory.GetFiles(Path.Combine(SourceTree.Root, "tests/CoreEngine.Yjs.Tests"), "*.mjs",
                 SearchOption.AllDirectories),
         ];

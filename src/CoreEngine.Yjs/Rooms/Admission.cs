@@ -127,8 +127,13 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         try
         {
             using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
-            await Task.WhenAll(outbox.SendAsync(socket), new Connection(socket, outbox, room, access).ReceiveAsync())
-                .ConfigureAwait(false);
+            var confirmation = new Confirmation(room, outbox);
+            await using (confirmation.ConfigureAwait(false))
+            {
+                var connection = new Connection(socket, outbox, room, access, confirmation);
+                await Task.WhenAll(outbox.SendAsync(socket), connection.ReceiveAsync()).ConfigureAwait(false);
+            }
+
             if (socket.CloseStatus is null && outbox.Closure!.Reason == CloseReason.ClientLeft)
             {
                 _broken[hash % BrokenSlots] = new(hash, Ambient.TickCount + RenewalMs);

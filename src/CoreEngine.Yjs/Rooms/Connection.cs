@@ -11,7 +11,8 @@ namespace CoreEngine.Yjs.Rooms;
 /// <summary>Reads one client's messages.</summary>
 /// <remarks>Updates that have already arrived are merged into one write. Nothing is read during a write, so the socket
 /// is the only queue, and a fast client is slowed down by it.</remarks>
-internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, YjsAccess access)
+internal sealed class Connection(
+    WebSocket socket, SendQueue outbox, Room room, YjsAccess access, Confirmation confirmation)
 {
     private const int BatchBytesMax = 64 << 10;
     private const int BufferBytes = 1 << 10;
@@ -176,6 +177,8 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             case (MessageType.QueryAwareness, _):
                 outbox.Add(room.Presence.EncodeAll());
                 break;
+            case (MessageType.Saved, _) when access == YjsAccess.ReadWrite:
+                return ConfirmAsync();
         }
 
         return Task.CompletedTask;
@@ -236,6 +239,13 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             : throw Messages.Malformed("the state vector is invalid")));
     }
 
+    /// <summary>A failed write closes the outbox, so no confirmation can follow it.</summary>
+    private async Task ConfirmAsync()
+    {
+        await FlushAsync().ConfigureAwait(false);
+        confirmation.Request();
+    }
+
     private async Task FlushAsync()
     {
         if (_batch.Count == 0)
@@ -248,7 +258,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             byte[] update = MergeBatch();
             if (access == YjsAccess.ReadWrite)
             {
-                await room.AddAsync(update, outbox.User).ConfigureAwait(false);
+                await room.AddAsync(update, outbox.User, isAcknowledged: false).ConfigureAwait(false);
             }
             else if (!room.Store.Read(content => content.Contains(update)))
             {

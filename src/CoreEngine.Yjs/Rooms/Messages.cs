@@ -11,6 +11,9 @@ internal enum MessageType : byte
     Awareness = 1,
     Auth = 2,
     QueryAwareness = 3,
+
+    /// <summary>Not part of y-websocket. See <see cref="Confirmation"/>.</summary>
+    Saved = 102,
 }
 
 /// <summary>The second byte of a <see cref="MessageType.Sync"/> message.</summary>
@@ -37,6 +40,8 @@ internal static class Messages
 
     internal static byte[] Awareness(ReadOnlySpan<byte> states) => Write([(byte)MessageType.Awareness], states);
 
+    internal static byte[] Saved() => [(byte)MessageType.Saved];
+
     internal static byte[] ReadOnly() =>
         Write([(byte)MessageType.Auth, PermissionDenied], "The room is read-only. Your edits are not stored."u8);
 
@@ -58,9 +63,10 @@ internal static class Messages
         var reader = new Lib0Reader(message);
         var type = (MessageType)reader.ReadByte();
         SyncStep step = type == MessageType.Sync ? (SyncStep)reader.ReadByte() : default;
-        bool isKnown = type is MessageType.Sync or MessageType.Awareness or MessageType.QueryAwareness;
+        bool isBare = type is MessageType.QueryAwareness or MessageType.Saved;
+        bool isKnown = isBare || type is MessageType.Sync or MessageType.Awareness;
         reader.Require(isKnown && step <= SyncStep.Update, "its type is unknown");
-        payload = type == MessageType.QueryAwareness ? [] : reader.ReadBytes().ToArray();
+        payload = isBare ? [] : reader.ReadBytes().ToArray();
         return reader.Finish() ? (type, step) : throw Malformed(reader.Error);
     }
 

@@ -9,6 +9,12 @@ internal static class Outcomes
 
     internal static void Require(DocumentReceipt receipt)
     {
+        if (receipt.Outcome == Outcome.LocalOnly)
+        {
+            string text = $"The update is stored, but has too few copies so far. Repeating it is harmless. {receipt}";
+            throw new CloseException(CloseReason.Unavailable, text) { IsStored = true };
+        }
+
         if (receipt.Outcome is not (Outcome.Acknowledged or Outcome.Committed))
         {
             throw Failure(receipt.Refusal, $"The write failed: {receipt}");
@@ -19,7 +25,6 @@ internal static class Outcomes
     {
         RefusalCode.DocumentDeleted => new(CloseReason.RoomDeleted, "The room was deleted."),
         RefusalCode.Closing => new(CloseReason.Stopping, "The replica is stopping."),
-        RefusalCode.TooFewCopies => new(CloseReason.Unavailable, outcome!) { IsStored = true },
         _ => new(CloseReason.Unavailable, outcome ?? refusal.ToString()),
     };
 }

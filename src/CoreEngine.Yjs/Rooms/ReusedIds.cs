@@ -36,7 +36,7 @@ internal sealed class ReusedIds(Document document)
         foreach (long id in _all.Except(_stored))
         {
             string key = id.ToString(CultureInfo.InvariantCulture);
-            DocumentReceipt receipt = await _fields.SetAsync(key, "1").ConfigureAwait(false);
+            DocumentReceipt receipt = await _fields.SetAsync(key, "1", copies: 1).ConfigureAwait(false);
             _stored = receipt.Outcome == Outcome.Acknowledged ? _stored.Add(id) : _stored;
         }
     }

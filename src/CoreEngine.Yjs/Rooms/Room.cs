@@ -106,14 +106,14 @@ internal sealed class Room
     }
 
     /// <summary>Stores a valid update, and notifies the application if it was new.</summary>
-    internal async Task AddAsync(byte[] update, string? user)
+    internal async Task AddAsync(byte[] update, string? user, bool isAcknowledged)
     {
         Task notified = Task.CompletedTask;
         try
         {
-            Action<byte[]> notify = added => notified = NotifyAsync(added, user);
-            await Store.AddAsync(update, Server.Options, Server.Options.OnChange is null ? null : notify)
-                .ConfigureAwait(false);
+            Action<byte[]>? notify =
+                Server.Options.OnChange is null ? null : added => notified = NotifyAsync(added, user);
+            await Store.AddAsync(update, Server.Options, notify, isAcknowledged).ConfigureAwait(false);
         }
         finally
         {

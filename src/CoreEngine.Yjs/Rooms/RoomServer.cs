@@ -133,7 +133,7 @@ internal sealed class RoomServer : IDisposable
 
     /// <summary>Writes as a client does, so that the same seed, limits and compaction apply.</summary>
     internal Task ApplyAsync(string name, byte[] update, string? user) =>
-        VisitAsync(name, YjsAccess.ReadWrite, room => room.AddAsync(update, user));
+        VisitAsync(name, YjsAccess.ReadWrite, room => room.AddAsync(update, user, isAcknowledged: true));
 
     /// <summary>Keeps a room loaded during some work, unless a reader would have to create it.</summary>
     internal async Task VisitAsync(string name, YjsAccess access, Func<Room, Task> work)

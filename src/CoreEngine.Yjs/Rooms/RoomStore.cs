@@ -30,7 +30,6 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     private const char UpdateKind = 'u';
     private const char UnionKind = 'm';
     private const char SeedKind = 's';
-    private const string NoEntry = "-";
     private const int TimeField = 1;
     private const int CountField = 2;
 
@@ -64,7 +63,12 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     internal long StoredBytes => Volatile.Read(ref _storedBytes);
 
+    internal Document Document => document;
+
     internal Group Control => document.Control;
+
+    /// <summary>A change without effect, which waits for the copies of the whole state.</summary>
+    internal DocumentChange NoChange => new DocumentChange().Remove(_fields, "-");
 
     private static long Now => Ambient.UtcNow.ToUnixTimeSeconds();
 
@@ -179,19 +183,16 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     }
 
     /// <summary>Stores a valid update unless it brings nothing new, and reports its new part.</summary>
-    internal async Task AddAsync(byte[] update, YjsOptions options, Action<byte[]>? onStored = null)
+    internal async Task AddAsync(
+        byte[] update, YjsOptions options, Action<byte[]>? onStored = null, bool isAcknowledged = false)
     {
-        int copies = int.Min(options.Copies, MemberCount);
+        int? copies = isAcknowledged && options.Copies <= MemberCount / 2 ? null : int.Min(options.Copies, MemberCount);
         update = Read(content => KeepFirst(content, update));
         await Reused.SaveAsync().ConfigureAwait(false);
         if (Read(content => content.Contains(update)))
         {
-            // An earlier write may still lack its copies. A change without effect waits for those of the whole state.
-            if (copies > 1)
-            {
-                await CommitAsync(new DocumentChange().Remove(_fields, NoEntry), copies).ConfigureAwait(false);
-            }
-
+            // An earlier write may still lack its copies.
+            await (copies == 1 ? Task.CompletedTask : CommitAsync(NoChange, copies)).ConfigureAwait(false);
             return;
         }
 
@@ -319,7 +320,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         return all;
     }
 
-    private async Task WriteAsync(string id, byte[] update, int copies)
+    private async Task WriteAsync(string id, byte[] update, int? copies)
     {
         long started = Now;
         int count = (update.Length + PartBytes - 1) / PartBytes;
@@ -384,7 +385,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         }
     }
 
-    private async Task CommitAsync(DocumentChange change, int copies) =>
+    private async Task CommitAsync(DocumentChange change, int? copies) =>
         Require(await document.CommitAsync(change, copies).ConfigureAwait(false));
 
     /// <summary>Starts again from the stored entries, so that all replicas keep the same version of a clock.</summary>

@@ -63,6 +63,7 @@ public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
 
         string all = $"{first}{numbers}!\n\n{second}{numbers}";
         await ShowsAsync(ada, "#status", "Connected to replica 2");
+        await ShowsAsync(ada, "#saved", "Saved");
         await HoldsAsync(ada, all);
         await HoldsAsync(grace, all);
         await ShowsAsync(ada, ".cm-line:nth-child(5) .cm-ySelectionInfo", "Grace");

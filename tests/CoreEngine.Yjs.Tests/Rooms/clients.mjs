@@ -5,6 +5,7 @@ import { setTimeout } from "node:timers/promises";
 import WebSocket from "ws";
 import { WebsocketProvider } from "y-websocket";
 import * as Y from "yjs";
+import { watchSaved } from "./saved.js";
 
 const urls = process.argv.slice(2);
 const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
@@ -43,10 +44,13 @@ bob.provider.connect();
 await until(() => agree(513) && ann.sees("bob"));
 
 // A client of a stopped replica keeps typing, and moves to another.
+let isSaved;
+watchSaved(ann.provider, (saved) => { isSaved = saved; });
 await ask("stop 1");
 ann.text.insert(0, "moved");
+if (isSaved !== false) throw new Error("an unsent edit counts as saved");
 ann.provider.serverUrl = urls[2];
-await until(() => agree(518) && bob.sees("ann") && eve.sees("ann"));
+await until(() => isSaved && agree(518) && bob.sees("ann") && eve.sees("ann"));
 
 bob.text.insert(300, "0123456789".repeat(500_000));
 await until(() => agree(5_000_518));

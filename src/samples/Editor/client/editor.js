@@ -3,6 +3,7 @@ import { EditorView, drawSelection, keymap, lineNumbers, placeholder } from "@co
 import { yCollab, yUndoManagerKeymap } from "y-codemirror.next";
 import { WebsocketProvider } from "y-websocket";
 import * as Y from "yjs";
+import { watchSaved } from "./saved.js";
 
 const colors = ["#1d4ed8", "#be185d", "#0f766e", "#7e22ce", "#b45309", "#4d7c0f"];
 const byId = (id) => document.getElementById(id);
@@ -61,10 +62,12 @@ byId("replicas").append(...replicas.map((url, i) =>
 announce();
 showStatus();
 
-let editedOffline = false;
-doc.on("update", () => { editedOffline ||= !provider.synced; });
-provider.on("sync", (synced) => { editedOffline &&= !synced; });
-addEventListener("beforeunload", (event) => { if (editedOffline) event.preventDefault(); });
+let isSaved = true;
+watchSaved(provider, (saved) => {
+  isSaved = saved;
+  byId("saved").textContent = saved ? "Saved" : "Not saved yet";
+});
+addEventListener("beforeunload", (event) => { if (!isSaved) event.preventDefault(); });
 
 const text = doc.getText("text");
 new EditorView({

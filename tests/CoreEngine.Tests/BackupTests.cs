@@ -130,7 +130,7 @@ public sealed class BackupTests
         Assert.True((await cluster.CommitAsync(cluster[1], 1)).IsRepeat);
         Receipt receipt = await cluster.CommitAsync(cluster[3], 3);
         Assert.True(receipt.Coordinate.History >= before);
-        await cluster.RetryAsync(() => cluster[3].GetProofAsync(receipt.Coordinate), proof => proof.Proof is not null);
+        await cluster.RetryAsync(() => cluster[3].GetProofAsync(receipt.Coordinate), proof => proof.IsGranted);
         Engine.Format(cluster.Directory(4), next, 4, all[0].SegmentBytes);
         await cluster.StartAsync(4);
         await cluster.AssertAppliedAsync([1, 3], 1, 2, 3, 4);

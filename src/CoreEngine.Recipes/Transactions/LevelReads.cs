@@ -188,7 +188,8 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
     private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> FallBackAsync(
         StoreKey key, Read level, Refusal cause, CancellationToken cancellationToken) =>
         level.FallbackAge is { } maxAge
-        && await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false) is (var local, { } old)
+        && Split(await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false))
+            is (var local, { } old)
         && (maxAge == TimeSpan.MaxValue || (old.IntentAt is null && local.Age <= maxAge))
             ? Serve(old, local with { DegradedBy = cause })
             : (Refused(cause), 0);

@@ -56,7 +56,8 @@ public sealed class VerifyCertificateTests
         while (true)
         {
             if (await group.ProposeAsync("pay alice"u8, cluster.Timeout) is { Outcome: Outcome.Committed } receipt
-                && (await group.GetOutcomeProofAsync(receipt.Coordinate)).Proof is { Content.Threshold: not [] } proof)
+                && await group.GetOutcomeProofAsync(receipt.Coordinate)
+                    is { IsGranted: true, Proof: { Content.Threshold: not [] } proof })
             {
                 return proof.ToBytes();
             }

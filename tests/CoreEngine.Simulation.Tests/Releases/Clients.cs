@@ -91,14 +91,15 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
                 return false;
             }
 
-            ReadResult point = call.Result.Point;
+            QueryResult<Books> read = call.Result;
+            ReadResult point = read.Point;
             history.Check(
                 point.IsGranted || MayFail(point.Refusal.Code), $"needless refusal: a read at {name}: {point.Refusal}");
             history.Count(point.IsGranted ? "read" : $"{point.Refusal.Code}");
             if (point.IsGranted)
             {
                 history.Check(point.Index >= floor, $"stale read: {name} served index {point.Index} after {floor}");
-                history.Served(name, point.Index, call.Result.Value!);
+                history.Served(name, point.Index, read.Value!);
                 granted?.Invoke();
             }
 

@@ -57,7 +57,7 @@ public sealed class ProofTests
 
         ProofResult result = await cluster.RetryAsync(
             () => cluster[2].GetProofAsync(receipt.Coordinate),
-            result => result.Proof is { } proof && Verify(proof.ToBytes(), keys)!.Threshold is { IsKeyTrusted: true });
+            result => result.IsGranted && Verify(result.Proof.ToBytes(), keys)!.Threshold is { IsKeyTrusted: true });
 
         byte[] bytes = result.Proof!.ToBytes();
         Assert.Null(Verify(bytes, Ed25519Keys.Generate(1, 2, 3, 4)[0].Trusted));
@@ -97,7 +97,7 @@ public sealed class ProofTests
         Receipt receipt = await cluster.CommitAsync(cluster[7], 9);
         ProofResult result = await cluster.RetryAsync(
             () => cluster[7].GetProofAsync(receipt.Coordinate),
-            result => result.Proof is { } proof && Verify(proof.ToBytes(), cluster.Keys(1).Trusted)!.Members
+            result => result.IsGranted && Verify(result.Proof.ToBytes(), cluster.Keys(1).Trusted)!.Members
                 .Select(key => key.Replica).SequenceEqual(members));
 
         TrustedKeys current = Ed25519Keys.Trust([.. members.Select(id => cluster.Keys(id).Member)]);
@@ -128,7 +128,7 @@ public sealed class ProofTests
         ulong head = 20;
         await cluster.RetryAsync(
             async () => await cluster[2].GetProofAsync((await cluster.CommitAsync(cluster[3], head++)).Coordinate),
-            result => result.Proof is { } proof
+            result => result is { IsGranted: true, Proof: { } proof }
                 && Verify(proof.ToBytes(), cluster.Keys(1).Trusted)!.Members.Contains(rotated));
         Assert.Equal(RefusalCode.ProofUnavailable, (await cluster[2].GetProofAsync(unsigned.Coordinate)).Refusal.Code);
     }
@@ -146,7 +146,7 @@ public sealed class ProofTests
         TrustedKeys survivor = Ed25519Keys.Trust([cluster.Keys(1).Member]);
         ProofResult result = await cluster.RetryAsync(
             () => cluster[1].GetProofAsync(receipt.Coordinate),
-            result => result.Proof is { } proof && Verify(proof.ToBytes(), survivor) is not null);
+            result => result.IsGranted && Verify(result.Proof.ToBytes(), survivor) is not null);
         Assert.Null(Verify(result.Proof!.ToBytes(), cluster.Keys(1).Trusted));
     }
 
@@ -209,7 +209,7 @@ public sealed class ProofTests
 
         Task<ProofResult> waiting = group.GetProofAsync(at with { Index = ulong.MaxValue }).AsTask();
         await cluster.StopAsync(1);
-        Assert.Null((await waiting.Within(Cluster.Patience)).Proof);
+        Assert.False((await waiting.Within(Cluster.Patience)).IsGranted);
     }
 
     private static SignedCluster Create(bool isByzantine, long keptLogBytes = 1 << 26)

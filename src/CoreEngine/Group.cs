@@ -430,7 +430,9 @@ public sealed partial class Group
     /// linearizable read.</remarks>
     /// <exception cref="FeedException">Thrown by the enumeration: with <see cref="RefusalCode.ForeignFeedPosition"/> or
     /// <see cref="RefusalCode.FutureFeedPosition"/> for an invalid position, with <see cref="RefusalCode.NotReached"/>
-    /// if the replica could not catch up, and when the group stops or this replica is removed.</exception>
+    /// if the replica could not catch up, and when the group stops or this replica is removed. A feed that follows also
+    /// throws if no quorum has confirmed for <see cref="EngineOptions.ProposalTimeout"/> that it is current.
+    /// </exception>
     public IAsyncEnumerable<FeedItem> ReadFeedAsync(
         FeedPosition after = default, bool follow = true, CancellationToken cancellationToken = default) =>
         new FeedEnumerable(this, GroupFeed.Open(_runtime), after, follow, cancellationToken);

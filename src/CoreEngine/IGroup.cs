@@ -42,7 +42,8 @@ public interface IGroup<out TMachine>
 
     /// <summary>Yields a query's linearizable result, and then a newer one whenever it has changed. A slow reader skips
     /// to the latest. It ends when the group closes or the host begins to stop.</summary>
-    /// <exception cref="InvalidOperationException">This replica no longer serves the group.</exception>
+    /// <exception cref="InvalidOperationException">This replica no longer serves the group, or no quorum has confirmed
+    /// the result for <see cref="EngineOptions.ProposalTimeout"/>.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     IAsyncEnumerable<TResult> InvokeLiveQueryAsync<TArguments, TResult>(
         ReplicatedMethod<TArguments, TResult> method, TArguments arguments, CancellationToken cancellationToken)

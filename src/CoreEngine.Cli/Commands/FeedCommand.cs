@@ -25,7 +25,7 @@ internal static class FeedCommand
             "--after", "0", "The position of the last line that you have, a log index, or 'now'. 0 is the start.");
         var follow = Syntax.Option<bool>("--follow", "Waits for new commands until it is interrupted.");
         var json = Syntax.Option<bool>("--json", "Prints one JSON object per line.");
-        var stale = Syntax.Option<bool>("--allow-stale", "Starts without a quorum. Recent writes may be missing.");
+        var stale = Syntax.Option<bool>("--allow-stale", "Runs without a quorum. Recent writes may be missing.");
         var command = new Command("feed", "Prints the committed commands of a running replica's key-value store.")
         {
             after, follow, json, stale,

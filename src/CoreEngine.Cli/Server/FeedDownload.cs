@@ -7,6 +7,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Resp;
+using CoreEngine.Feed;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
@@ -98,7 +99,8 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
         _reader = pipe.Reader;
         _stop = new CancellationTokenSource(IdleTimeout);
         position ??= new FeedPosition(server.Group.Number, 0, server.Group.Frontiers.Committed);
-        _producer = ProduceAsync(server.Group.ReadFeedAsync(position.Value, follow), pipe.Writer, _stop.Token);
+        var feed = (FeedEnumerable)server.Group.ReadFeedAsync(position.Value, follow);
+        _producer = ProduceAsync(allowStale ? feed with { NeedsQuorum = false } : feed, pipe.Writer, _stop.Token);
         output.SimpleString("OK"u8);
         return null;
     }

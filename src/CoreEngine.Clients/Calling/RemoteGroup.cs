@@ -164,6 +164,8 @@ internal sealed class RemoteGroup<TMachine>(
 
     /// <summary>Asks for each result that differs from the last. So nothing queues up for a slow reader, and a move
     /// loses nothing.</summary>
+    /// <remarks>A waiting call does not show that a quorum is there. So it is not repeated: after a failure, the client
+    /// asks for the result even if that is the same.</remarks>
     private async IAsyncEnumerable<TResult> WatchAsync<TArguments, TResult>(
         Call first,
         CallTerms terms,
@@ -172,11 +174,15 @@ internal sealed class RemoteGroup<TMachine>(
         where TArguments : struct
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+
+        // Null while the last result is known to be current.
+        long? dueMs = Ambient.TickCount + (long)terms.Timeout.TotalMilliseconds;
         for (ByteString known = ByteString.Empty; !stop.IsCancellationRequested && !caller.Link.IsStopped;)
         {
             Call call = first.Clone();
-            call.Query.Unless = known;
-            Task<Answer> next = caller.CallAsync(call, terms, stop.Token);
+            call.Query.Unless = dueMs is null ? known : ByteString.Empty;
+            var left = TimeSpan.FromMilliseconds((dueMs - Ambient.TickCount) ?? 0);
+            Task<Answer> next = caller.CallAsync(call, terms with { Timeout = left }, stop.Token);
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stop.IsCancellationRequested)
             {
@@ -186,11 +192,20 @@ internal sealed class RemoteGroup<TMachine>(
             Answer answer = await next.ConfigureAwait(false);
             QueryResult<TResult> result = ResultOf(answer, method);
             RequireLive(method.Name, answer, result.Point.Refusal);
+            dueMs = result.IsGranted ? null : dueMs ?? Ambient.TickCount + (long)terms.Timeout.TotalMilliseconds;
+            if (Ambient.TickCount >= dueMs && !caller.Link.IsStopped)
+            {
+                throw new InvalidOperationException(
+                    $"The live query '{method.Name}' has ended, because no replica has confirmed its result within "
+                    + $"ProposalTimeout. Start it again. {answer.Reply?.Query.Error ?? answer.Cause}");
+            }
+
             TimeSpan wait = result.IsGranted ? TimeSpan.FromMilliseconds(answer.Reply!.Query.PauseMs) : WatchPause;
             Task pause = known.IsEmpty && result.IsGranted ? Task.CompletedTask : Ambient.Delay(wait, stop.Token);
-            if (result.IsGranted)
+            if (result.IsGranted && Bytes.Share(SHA256.HashData(answer.Reply!.Query.Result.Span)) is var hash
+                && hash != known)
             {
-                known = Bytes.Share(SHA256.HashData(answer.Reply!.Query.Result.Span));
+                known = hash;
                 yield return result.Value!;
             }
 
@@ -200,8 +215,8 @@ internal sealed class RemoteGroup<TMachine>(
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>A replica that has left or stopped the group is no reason to end, because the client moves. Nor is
-    /// a queue that other calls have filled, as in an outage.</summary>
+    /// <summary>A replica that has left or stopped the group is no reason to end at once, because the client moves. Nor
+    /// is a queue that other calls have filled, as in an outage.</summary>
     private static void RequireLive(string name, in Answer answer, Refusal refusal)
     {
         if (answer.Cause is Attempt.TooManyWatches

@@ -100,15 +100,15 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         Func<IStateMachine, byte[]> run, Read level, CallBudget budget, CancellationToken token) =>
         ReplyOf(await ReadAsync(run, level, budget, token).ConfigureAwait(false));
 
-    /// <summary>Repeats the query when commands were applied, until its result is not the one that the client has.
-    /// </summary>
+    /// <summary>Repeats the query when commands were applied, until its result is not the one that the client has,
+    /// or is no longer known to be current.</summary>
     private async Task<Reply> WatchAsync(
         Func<IStateMachine, byte[]> run, ByteString known, CallBudget budget, CancellationToken token)
     {
-        for (Read level = Read.Linearizable; ;)
+        for ((LiveLevel levels, SessionToken seen) = (new(), default); ;)
         {
             (ulong index, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
-            QueryResult<byte[]?> result = await ReadAsync(run, level, budget, default).ConfigureAwait(false);
+            QueryResult<byte[]?> result = await ReadAsync(run, levels.After(seen), budget, default).ConfigureAwait(false);
             TimeSpan pause = AppliedSignal.PauseAfter(start);
             if (!result.IsGranted || result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
             {
@@ -117,9 +117,13 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
                 return reply;
             }
 
-            (level, result) = (result.Point.Token.IsValid ? Read.AtLeast(result.Point.Token) : level, default);
+            (seen, result) = (result.Point.Token, default);
             await Ambient.Delay(pause, token).ConfigureAwait(false);
-            await applied.WhenPast(group, index).WaitAsync(token).ConfigureAwait(false);
+            if (await applied.WaitWhileCurrentAsync(group, index, token).ConfigureAwait(false) is
+                { Code: not RefusalCode.None } refusal)
+            {
+                return ReplyOf(new QueryResult<byte[]?>(ReadResult.Refused(refusal), null));
+            }
         }
     }
 

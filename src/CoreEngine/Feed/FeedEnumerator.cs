@@ -13,6 +13,9 @@ internal sealed record FeedEnumerable(
 {
     internal bool IncludesRejected { get; init; }
 
+    /// <summary>Whether it throws on a replica that is cut off, instead of waiting.</summary>
+    internal bool NeedsQuorum { get; init; } = Follows;
+
     public IAsyncEnumerator<FeedItem> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
         new FeedEnumerator(this, cancellationToken);
 }
@@ -99,7 +102,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
                     return false;
                 }
 
-                if ((_batch?.Next ?? await _feed.ReadAsync(_after, Token).ConfigureAwait(false)) is not { } batch)
+                if ((_batch?.Next ?? await ReadAsync(_after).ConfigureAwait(false)) is not { } batch)
                 {
                     return hasItem = await EnterSnapshotAsync(_after + 1).ConfigureAwait(false);
                 }
@@ -123,6 +126,8 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
             }
         }
     }
+
+    private ValueTask<FeedBatch?> ReadAsync(ulong after) => _feed.ReadAsync(after, _source.NeedsQuorum, Token);
 
     /// <summary>Moves to the batch's next command that is not omitted. Returns false if there is none.</summary>
     private bool TryStep()
@@ -166,7 +171,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         (_end, _place) = (_source.Follows ? ulong.MaxValue : committed, new(this));
         _feed.Join(_place);
         if (isVerified && position.Index > 0 && FeedOrigin.NamesEntry(position)
-            && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
+            && await ReadAsync(position.Index - 1).ConfigureAwait(false) is { } batch)
         {
             if (batch.Origin.PositionOf(position.Term, position.Index, batch.TimestampOf(position.Index)) != position)
             {

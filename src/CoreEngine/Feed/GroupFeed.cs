@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -18,8 +17,7 @@ namespace CoreEngine.Feed;
 /// that wait at most once per <see cref="WakeIntervalNs"/>. A consumer that lags gets its own copy from the log's cache
 /// or the disk. The shard keeps nothing for a consumer but its pending request.
 /// </remarks>
-internal sealed class GroupFeed(GroupContext group, Applier applier, ShardRequests requests, FeedBudget budget)
-    : IGroupStage
+internal sealed class GroupFeed(GroupRuntime runtime, GroupContext group, FeedBudget budget) : IGroupStage
 {
     internal const int ConsumersMax = 4096;
 
@@ -27,7 +25,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     private const int WakeBytes = 2 * 1024 * 1024;
     private const long IdleNs = 1_000_000_000;
 
-    /// <summary>Guards the following fields, of which only the shard writes the last two.</summary>
+    /// <summary>Guards the following fields, of which only the shard writes the last three.</summary>
     private readonly Lock _lock = new();
     private readonly RecentBatches _recent = new();
     private readonly List<Waiter> _waiters = [];
@@ -39,6 +37,10 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     private bool _isCopying;
     private ulong _copied;
 
+    /// <summary>The round of the <see cref="QuorumWatch"/> that runs for the waiting consumers, or null.</summary>
+    private Task<Refusal>? _confirmation;
+
+    private ulong _appliedAtRound;
     private FeedLoad? _load;
     private bool _hasRequest;
     private ulong _announced;
@@ -70,8 +72,8 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     internal static GroupFeed? Of(GroupRuntime runtime) => runtime.Stages.Find<GroupFeed>();
 
     /// <summary>Any thread.</summary>
-    internal static GroupFeed Open(GroupRuntime runtime) => runtime.Stages.GetOrAdd(() =>
-        new GroupFeed(runtime.Context, runtime.Applier, runtime.Loop.Requests, runtime.Loop.Service<FeedBudget>()));
+    internal static GroupFeed Open(GroupRuntime runtime) =>
+        runtime.Stages.GetOrAdd(() => new GroupFeed(runtime, runtime.Context, runtime.Loop.Service<FeedBudget>()));
 
     /// <summary>Any thread: the consumers, and the applied entries that the slowest has yet to read.</summary>
     internal (int Consumers, long Lag) Measure()
@@ -112,7 +114,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     /// <summary>Any thread: runs an action in the next turn, in which the group takes part.</summary>
     /// <param name="action">Runs on the shard's thread.</param>
     /// <param name="refuse">Runs instead if the group has stopped.</param>
-    internal void Post(Action action, Action<Refusal>? refuse = null) => requests.Add(
+    internal void Post(Action action, Action<Refusal>? refuse = null) => runtime.Loop.Requests.Add(
         () =>
         {
             group.Control.Signal();
@@ -135,8 +137,9 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     }
 
     /// <summary>Any thread: waits until the entry after an index is applied.</summary>
+    /// <param name="needsQuorum">The wait fails if a quorum does not confirm that nothing newer is committed.</param>
     /// <returns>A batch that holds it, or null if it has been trimmed or cannot be read.</returns>
-    internal async ValueTask<FeedBatch?> ReadAsync(ulong after, CancellationToken cancellationToken)
+    internal async ValueTask<FeedBatch?> ReadAsync(ulong after, bool needsQuorum, CancellationToken cancellationToken)
     {
         Waiter waiter;
         bool needsShard;
@@ -154,7 +157,8 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
             }
 
             needsShard = !_isCopying || after < _copied || group.HasLeft;
-            _waiters.Add(waiter = new Waiter(after, new FeedCompletion<FeedBatch>(Workers)) { IsAtEnd = !needsShard });
+            _waiters.Add(waiter = new Waiter(after, needsQuorum, new(Workers)) { IsAtEnd = !needsShard });
+            needsShard |= needsQuorum && _confirmation is null;
         }
 
         if (needsShard)
@@ -206,6 +210,11 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     public bool AfterApply()
     {
         long now = group.Shard.Now;
+        if (_confirmation?.IsCompleted ?? _hasRequest)
+        {
+            Confirm();
+        }
+
         bool isWakeDue = Copy(now);
         FeedLoad? loaded = _load?.TryFinish() == true ? _load : null;
         bool any = isWakeDue || _hasRequest || loaded is not null;
@@ -229,6 +238,29 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
         return Snapshots.Step() || any;
     }
 
+    /// <summary>After a failed round, refuses the consumers that have all that is applied here. Starts the next round
+    /// if any still waits.</summary>
+    private void Confirm()
+    {
+        Refusal refusal = _confirmation?.GetAwaiter().GetResult() ?? default;
+
+        // A replica that works off a backlog has a quorum, and keeps delivering.
+        bool isCatchingUp = refusal.Code == RefusalCode.NotReached && group.Frontiers.Applied > _appliedAtRound;
+        _appliedAtRound = group.Frontiers.Applied;
+        lock (_lock)
+        {
+            if (refusal.Code != RefusalCode.None && !isCatchingUp)
+            {
+                _waiters.FindAll(IsStale).ForEach(waiter => waiter.Done.Refuse(refusal));
+                _ = _waiters.RemoveAll(IsStale);
+            }
+
+            _confirmation = _waiters.Exists(static it => it.NeedsQuorum) ? QuorumWatch.ConfirmAsync(runtime) : null;
+        }
+
+        bool IsStale(Waiter waiter) => waiter.NeedsQuorum && waiter.After >= group.Frontiers.Applied;
+    }
+
     /// <summary>Copies applied entries while there are consumers. Returns true if they must be woken.</summary>
     private bool Copy(long now)
     {
@@ -243,7 +275,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
         bool isWakeDue = HasUnannounced && (now >= _wakeAt || _unannouncedBytes >= WakeBytes);
         if (_isCopying)
         {
-            CopyApplied(isEverything: isWakeDue || applier.Snapshots.IsBusy);
+            CopyApplied(isEverything: isWakeDue || runtime.Applier.Snapshots.IsBusy);
         }
 
         if (isWakeDue)
@@ -312,7 +344,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     private FeedBatch Copy(ReadOnlySpan<byte> records, ulong last)
     {
         Invariant.Holds(last <= group.Frontiers.Applied);
-        return new FeedBatch(records, last, applier, CurrentOrigin);
+        return new FeedBatch(records, last, runtime.Applier, CurrentOrigin);
     }
 
     private void Serve(bool isWakeDue, FeedLoad? loaded)
@@ -382,9 +414,11 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
         }
     }
 
-    private sealed class Waiter(ulong after, FeedCompletion<FeedBatch> done)
+    private sealed class Waiter(ulong after, bool needsQuorum, FeedCompletion<FeedBatch> done)
     {
         internal ulong After => after;
+
+        internal bool NeedsQuorum => needsQuorum;
 
         internal FeedCompletion<FeedBatch> Done => done;
 

@@ -2,6 +2,7 @@ using System;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Generated;
@@ -15,6 +16,7 @@ internal sealed class AppliedSignal
 
     private readonly Lock _gate = new();
     private (ulong Index, Task Passed)? _shared;
+    private (Task Passed, Task Round, Task Either)? _confirmed;
 
     /// <summary>How long to leave the state machine to its commands after a query, which may scan the whole state.
     /// </summary>
@@ -35,6 +37,38 @@ internal sealed class AppliedSignal
             }
 
             return shared.Index == index ? shared.Passed : Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Waits like <see cref="WhenPast"/>, while a quorum confirms that nothing newer is committed.</summary>
+    /// <returns>Default, or why the replica is not known to be current.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    internal async Task<Refusal> WaitWhileCurrentAsync(Group group, ulong index, CancellationToken cancellationToken)
+    {
+        for (Task passed = WhenPast(group, index); !passed.IsCompleted;)
+        {
+            Task<Refusal> round = QuorumWatch.ConfirmAsync(group.Runtime);
+            await WhenEither(passed, round).WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (round.IsCompleted && await round.ConfigureAwait(false) is { Code: not RefusalCode.None } refusal)
+            {
+                return refusal;
+            }
+        }
+
+        return default;
+    }
+
+    /// <summary>Shared, because removing each reader's continuation from the slower task takes linear time.</summary>
+    private Task WhenEither(Task passed, Task round)
+    {
+        lock (_gate)
+        {
+            if (_confirmed is not { } shared || shared.Passed != passed || shared.Round != round)
+            {
+                _confirmed = shared = (passed, round, Task.WhenAny(passed, round));
+            }
+
+            return shared.Either;
         }
     }
 

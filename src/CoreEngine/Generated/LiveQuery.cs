@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Generated;
@@ -23,10 +24,11 @@ internal static class LiveQuery
         where TArguments : struct
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, group.HostStopping);
-        Read level = Read.Linearizable;
+        (LiveLevel levels, SessionToken seen) = (new(), default);
         for (byte[] last = []; ;)
         {
             (ulong applied, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
+            Read level = levels.After(seen);
             if (await NextAsync(group, method, arguments, level, stop.Token).ConfigureAwait(false) is not { } result)
             {
                 cancellationToken.ThrowIfCancellationRequested();
@@ -34,7 +36,7 @@ internal static class LiveQuery
             }
 
             Task pause = last is [] ? Task.CompletedTask : Ambient.Delay(AppliedSignal.PauseAfter(start), stop.Token);
-            level = Read.AtLeast(result.Point.Token);
+            seen = result.Point.Token;
             if (method.BytesOf(result.Value!) is var bytes && !bytes.SequenceEqual(last))
             {
                 last = bytes;
@@ -42,8 +44,15 @@ internal static class LiveQuery
             }
 
             await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await ReplicatedModel.Of(group)!.Applied.WhenPast(group, applied).WaitAsync(stop.Token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Task<Refusal> wait = ReplicatedModel.Of(group)!.Applied.WaitWhileCurrentAsync(group, applied, stop.Token);
+            await ((Task)wait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // If the group has stopped, the next query says how to end.
+            if (!stop.IsCancellationRequested && await wait.ConfigureAwait(false) is
+                { Code: not (RefusalCode.None or RefusalCode.Closing or RefusalCode.GroupFaulted) } refusal)
+            {
+                throw Ended(method.Name, refusal);
+            }
         }
     }
 
@@ -55,7 +64,7 @@ internal static class LiveQuery
     {
         try
         {
-            while (true)
+            for (long limitNs = MonotonicClock.Now() + QuorumWatch.TimeoutNsOf(group.Runtime); ;)
             {
                 var result = await TypedGroup.Query(group, method, arguments, level, stop).ConfigureAwait(false);
                 Refusal refusal = result.Point.Refusal;
@@ -64,10 +73,10 @@ internal static class LiveQuery
                     return result.IsGranted ? result : null;
                 }
 
-                if (!refusal.IsTransient || refusal.Code == RefusalCode.ReplicaPaused)
+                if (!refusal.IsTransient || refusal.Code == RefusalCode.ReplicaPaused
+                    || MonotonicClock.Now() >= limitNs)
                 {
-                    throw new InvalidOperationException(
-                        $"The live query '{method.Name}' has ended. Start it on another replica. {refusal}");
+                    throw Ended(method.Name, refusal);
                 }
 
                 await Ambient.Delay(RetryPause, stop).ConfigureAwait(false);
@@ -78,4 +87,8 @@ internal static class LiveQuery
             return null;
         }
     }
+
+    private static InvalidOperationException Ended(string name, Refusal refusal) => new(
+        $"The live query '{name}' has ended, because this replica cannot keep its result current. Start it again, on "
+        + $"another replica if possible. {refusal}");
 }

@@ -176,7 +176,7 @@ public sealed class CallTests
     }
 
     [SimulatedFact]
-    public async Task A_live_query_follows_its_client_through_an_outage_and_ends_with_the_host()
+    public async Task A_live_query_follows_its_client_through_short_outages_and_ends_with_the_host()
     {
         await using ClientSite site = await StartNotesAsync();
         List<string?> seen = [];
@@ -186,7 +186,7 @@ public sealed class CallTests
             await UntilAsync(() => seen.Count == step + 1);
             await (step == 0 ? site.KillAsync(await site.ReplicaOfAsync(A), cutsPower: true)
                 : site.StopReplicasAsync());
-            await Ambient.Delay(step * 15_000);
+            await Ambient.Delay(step * 2000);
             await site.Hosts.StartAllAsync();
             _ = await site.Hosts.Group<Notes>(B).AppendAsync("other", "unseen", NewKey());
             _ = await site.Hosts.Group<Notes>(B).AppendAsync("k", $"{step}", NewKey());

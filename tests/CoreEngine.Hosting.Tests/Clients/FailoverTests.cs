@@ -95,11 +95,45 @@ public sealed class FailoverTests
             Enumerable.Range(0, ClientLimits.QueuedCallsMax).Select(_ => notes.FindAsync("k").AsTask()));
 
         Task<bool> next = live.MoveNextAsync().AsTask();
-        await flood;
+        await Ambient.Delay(3000);
         await site.Hosts.StartAllAsync();
+        await flood;
         _ = await notes.AppendAsync("k", "x", NewKey());
 
         Assert.Equal((true, "x"), (await next, live.Current));
+    }
+
+    [SimulatedTheory]
+    [InlineData("stopped")]
+    [InlineData("without a quorum")]
+    public async Task A_live_query_moves_from_a_cut_off_replica_and_ends_when_all_are(string trouble)
+    {
+        await using ClientSite site = await StartNotesAsync();
+        IGroup<Notes> notes = site.Hosts.Group<Notes>(A);
+        await using IAsyncEnumerator<string?> live = notes.WatchFindAsync("k").GetAsyncEnumerator();
+        Assert.True(await live.MoveNextAsync());
+        Task<bool> next = live.MoveNextAsync().AsTask();
+        Isolate(await site.ReplicaOfAsync(A));
+        await Ambient.Delay(30_000);
+        Assert.False(next.IsCompleted);
+        _ = await notes.AppendAsync("k", "x", NewKey());
+        Assert.Equal((true, "x"), (await next, live.Current));
+
+        next = live.MoveNextAsync().AsTask();
+        Replicas().ForEach(Isolate);
+        DateTimeOffset start = Ambient.UtcNow;
+        Task stopping = trouble is "stopped" ? site.StopReplicasAsync() : Task.CompletedTask;
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() => next.Within(TimeSpan.FromSeconds(25)));
+
+        Assert.Contains("no replica has confirmed its result", error.Message, StringComparison.Ordinal);
+        Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 10, 25);
+        await stopping;
+
+        void Isolate(int replica) => Replicas().Except([replica]).Select(site.MachineOf).ToList().ForEach(other =>
+        {
+            _ = site.MachineOf(replica).Cuts.Add(other);
+            _ = other.Cuts.Add(site.MachineOf(replica));
+        });
     }
 
     [SimulatedFact]

@@ -62,7 +62,7 @@ public sealed partial class ShardedStore
     public TransactionResult Observe(ConsistencyContext context, TransactionResult result)
     {
         ArgumentNullException.ThrowIfNull(result);
-        _ = _levels.Observe(context, result.IsCommitted ? result.Timestamp : 0, result.Guarantee);
+        _levels.Observe(context, result.IsCommitted ? result.Timestamp : 0, result.Guarantee);
         return result;
     }
 

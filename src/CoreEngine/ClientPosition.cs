@@ -2,8 +2,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>A bit in a context's text. Lower values are dropped last: only a group has a level that can replace a
-/// dropped position.</summary>
+/// <summary>A bit in a context's text. Lower values are dropped last: only a group's dropped position is replaced by a
+/// later read.</summary>
 internal enum PositionKind : byte
 {
     Store = 1,

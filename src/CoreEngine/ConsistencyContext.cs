@@ -45,6 +45,19 @@ public sealed class ConsistencyContext(ClusterId cluster)
         }
     }
 
+    /// <summary>For the sharded store: whether a text has dropped the position of any store.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool HasDroppedStore
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _positions.HasDropped(PositionKind.Store);
+            }
+        }
+    }
+
     /// <summary>Whether a response depends on this context.</summary>
     internal bool IsUsed { get; private set; }
 
@@ -83,7 +96,8 @@ public sealed class ConsistencyContext(ClusterId cluster)
     }
 
     /// <summary>The level that includes what the client has written to or read from a document: AtLeast its position,
-    /// or Local without one.</summary>
+    /// or Local without one. Once a document's position has been dropped, it also reads from a majority, which has
+    /// the client's acknowledged changes.</summary>
     /// <remarks>A position from before a restore is refused with AnotherHistory and left out of the text.</remarks>
     /// <exception cref="ArgumentException">The document belongs to another cluster.</exception>
     public DocumentRead For(Document document)
@@ -92,9 +106,10 @@ public sealed class ConsistencyContext(ClusterId cluster)
         VerifyCluster(document.Identity.Cluster, nameof(document));
         lock (_lock)
         {
-            return Find(new(PositionKind.Document, document.Number), document.Replication.History) is { } known
-                ? DocumentRead.AtLeast(known.Document)
-                : DocumentRead.Local;
+            // A known position may be later than a dropped one, and from a replica that lacked those changes.
+            ClientPosition? known = Find(new(PositionKind.Document, document.Number), document.Replication.History);
+            int replicas = _positions.HasDropped(PositionKind.Document) ? (document.Replication.Members / 2) + 1 : 0;
+            return new DocumentRead(known?.Document ?? default, replicas);
         }
     }
 
@@ -128,7 +143,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
         return result;
     }
 
-    /// <summary>Records a result and returns it. Its label loses its order if the read may lack what the client did
+    /// <summary>Records a result and returns it. Its label loses its order if the read may lack what the client saw
     /// earlier, as after a dropped position.</summary>
     public Reading<T> Observe<T>(in Reading<T> result) =>
         result with { Guarantee = RecordDocument(result.Token, result.Guarantee) };
@@ -152,17 +167,14 @@ public sealed class ConsistencyContext(ClusterId cluster)
     /// <summary>For the sharded store: records the position and guarantee of a result.</summary>
     /// <param name="position">The ID and a term of the store's map group, with a store timestamp as the index.</param>
     /// <param name="given">The result's guarantee.</param>
-    /// <returns>What the result guarantees to this client: no order if a store's position was dropped.</returns>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public Guarantee ObserveStore(in SessionToken position, in Guarantee given)
+    public void ObserveStore(in SessionToken position, in Guarantee given)
     {
         lock (_lock)
         {
             var seen = new ClientPosition(PositionKind.Store, position);
-            Guarantee held = _positions.HasDropped(PositionKind.Store) ? Unordered(given) : given;
-            Combine(seen.Key, held);
+            Combine(seen.Key, given);
             _positions.Add(seen);
-            return held;
         }
     }
 

@@ -53,20 +53,20 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
         }
         else
         {
-            // No copy is known to include a position from a history that this replica has not seen.
-            ulong index = !hasHistory || position.History == router.History ? position.Index : ulong.MaxValue;
+            // No copy is known to include a dropped position, or one from a history that this replica has not seen.
+            bool isUnknown = context.HasDroppedStore || (hasHistory && position.History != router.History);
             TimeSpan left = maxWait - router.Time.GetElapsedTime(start);
-            var caller = new Caller(HasContext: true, hasPosition ? index : null);
+            var caller = new Caller(HasContext: true, isUnknown ? ulong.MaxValue : hasPosition ? position.Index : null);
             (result, validFrom) =
                 await ReadAsync(key, level ?? Read.Local, caller, left, cancellationToken).ConfigureAwait(false);
         }
 
         await client.RevealAsync(validFrom, cancellationToken).ConfigureAwait(false);
-        Guarantee held = Observe(context, validFrom, result.Point.Guarantee);
-        return result with { Point = result.Point with { Guarantee = held } };
+        Observe(context, validFrom, result.Point.Guarantee);
+        return result;
     }
 
-    internal Guarantee Observe(ConsistencyContext context, ulong timestamp, in Guarantee given)
+    internal void Observe(ConsistencyContext context, ulong timestamp, in Guarantee given)
     {
         ArgumentNullException.ThrowIfNull(context);
 
@@ -78,7 +78,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             (term, timestamp) = (ulong.Max(term, known.LeaderEpoch), ulong.Max(timestamp, known.Index));
         }
 
-        return context.ObserveStore(new SessionToken(router.MapGroup, 0, term, timestamp), given);
+        context.ObserveStore(new SessionToken(router.MapGroup, 0, term, timestamp), given);
     }
 
     /// <summary>Data groups have no leases. A bound in entries could hide the entry that gave the key away, and with it

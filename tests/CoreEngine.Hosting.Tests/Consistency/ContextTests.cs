@@ -147,27 +147,37 @@ public sealed class ContextTests : IAsyncLifetime
 
         ConsistencyContext context = Next(first);
         Assert.Equal(Read.AtLeast(At(1, 5)), context.For(_group));
-        Assert.Equal(DocumentRead.Local, context.For(_document));
+        Assert.Equal(DocumentRead.Quorum(1), context.For(_document));
 
         DocumentReceipt written = context.Observe(await _document.Counter("a").AddAsync(1));
         context = Next(context);
-        Assert.Equal(DocumentRead.AtLeast(written.Token), context.For(_document));
+        Assert.Equal(new DocumentRead(written.Token, replicas: 1), context.For(_document));
         Reading<long> read = context.Observe(await _document.Counter("a").ReadAsync(context.For(_document)));
         Assert.Equal((Order.None, Order.None), (context.Guarantee.Order, read.Guarantee.Order));
     }
 
-    [SimulatedFact]
-    public async Task After_a_store_is_dropped_its_reads_are_not_labelled_causal()
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_dropped_document_is_read_from_a_majority(bool hasLaterPosition)
     {
-        await using ShardedStore store = await ShardedStore.OpenAsync(_engines[1], "shop");
-        const int DroppedKindsAt = 9;
-        byte[] token = Base64Url.DecodeFromChars(new ConsistencyContext(Cluster).ToString());
-        token[DroppedKindsAt] = 1;
+        await using var engines = await InMemoryCluster.StartAsync(3, static it => it with { Cluster = Cluster });
+        Document[] documents = await Task.WhenAll(Enumerable.Range(1, 3).Select(async replica =>
+            await engines[(uint)replica].OpenDocumentAsync("likes", new DocumentOptions { Number = 7 })));
+        DocumentReceipt early = await documents[2].Counter("b").AddAsync(1, copies: 3);
+        engines.Partition(3);
+        var first = new ConsistencyContext(Cluster);
+        Assert.Equal(2, first.Observe(await documents[0].Counter("a").AddAsync(5, copies: 2)).Copies);
+        for (byte other = 20; other < 36; other++)
+        {
+            first.Observe(DocumentAt(other, [1, 1, 5]), Guarantee.DocumentWrite);
+        }
 
-        ConsistencyContext context = Parse(Base64Url.EncodeToString(token));
-        Assert.True(store.Observe(context, await store.PutAsync("a", "tea"u8)).IsCommitted);
-        ReadResult read = (await store.GetAsync("a", context)).Point;
-        Assert.Equal((true, Order.None), (read.IsGranted, read.Guarantee.Order));
+        ConsistencyContext context = Next(first);
+        _ = hasLaterPosition ? context.Observe(early) : default;
+        Assert.False((await documents[2].Counter("a").ReadAsync(context.For(documents[2]))).IsGranted);
+        engines.Heal();
+        Assert.Equal(5, (await documents[2].Counter("a").ReadAsync(context.For(documents[2]))).Value);
     }
 
     [SimulatedFact]

@@ -113,6 +113,24 @@ public sealed class LevelReadTests
     });
 
     [Fact]
+    public void A_dropped_store_is_read_linearizably() => Run(async bank =>
+    {
+        FakeUser user = await bank.NewUserAsync();
+        user.Process.CopyGroups();
+        ConsistencyContext first = new(default), next = new(default);
+        TransactionResult written = await user.Store.PutAsync("a", Bytes(7));
+        Levels(user).Observe(first, written.Timestamp, written.Guarantee);
+        for (uint other = 1000; other < 1016; other++)
+        {
+            first.ObserveStore(new SessionToken(other, 0, 1, 1), Guarantee.KeyRead);
+        }
+
+        Assert.True(next.TryJoin($"{first}"));
+        Assert.Equal(7, Number((await Levels(user).GetAsync("a", next)).Value));
+        Assert.Equal(Guarantee.KeyRead.Order, next.Guarantee.Order);
+    });
+
+    [Fact]
     public void A_local_read_without_a_copy_or_a_route_is_refused_after_a_second() => Run(async bank =>
     {
         bank.Cluster.MapGroup.IsDown = true;

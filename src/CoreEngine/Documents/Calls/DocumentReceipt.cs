@@ -95,7 +95,7 @@ public readonly record struct DocumentReceipt
 /// <summary>How fresh a read of a document must be.</summary>
 public readonly record struct DocumentRead
 {
-    private DocumentRead(in DocumentToken token, int replicas)
+    internal DocumentRead(in DocumentToken token, int replicas)
     {
         Token = token;
         Replicas = replicas;

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Tests.Releases;
 using CoreEngine.Model;
 using Xunit;
 
@@ -68,6 +69,19 @@ public sealed class CutOffTests : IAsyncLifetime
         }
 
         await AssertDeliveredAsync(live, feed);
+    }
+
+    [SimulatedFact]
+    public async Task A_hotstuff_feed_outlasts_an_idle_group_and_ends_when_it_is_cut_off()
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Memory, true, new());
+        Task feed = service[4].ReadFeedAsync().CountAsync().AsTask();
+        await Ambient.Delay(15_000);
+        Assert.False(feed.IsCompleted);
+
+        service.Partition(4);
+        var error = await Assert.ThrowsAsync<FeedException>(() => feed.Within(TimeSpan.FromMinutes(1)));
+        Assert.True(error.Refusal.IsTransient, error.Message);
     }
 
     [SimulatedFact]

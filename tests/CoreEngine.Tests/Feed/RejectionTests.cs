@@ -58,6 +58,28 @@ public sealed class RejectionTests : IDisposable
         Assert.Equal("1 !-2 3 !-4 5", await ReadAsync(group, includeRejected: true));
     }
 
+    [SimulatedFact]
+    public async Task A_command_that_an_operator_skipped_counts_as_rejected()
+    {
+        HostProcess.Format(Data);
+        var skipping = new GroupOptions();
+        await using (Engine first = await OpenAsync())
+        {
+            Group stopped = await first.OpenGroupAsync("stock", new Stock(), skipping);
+            await WriteAsync(stopped, 1);
+            _ = await stopped.ProposeAsync("0"u8);
+            string token = Assert.Single(
+                (await stopped.Stopped)!.Reason.Split('"'), static part => part is [>= '0' and <= '9', ..]);
+            skipping = skipping with { SkipCommands = [token] };
+        }
+
+        await using Engine second = await OpenAsync();
+        Group group = await second.OpenGroupAsync("stock", new Stock(), skipping);
+        await WriteAsync(group, 2);
+        Assert.Equal("1 2", await ReadAsync(group));
+        Assert.Equal("1 !0 2", await ReadAsync(group, includeRejected: true));
+    }
+
     [Fact]
     public async Task A_hotstuff_group_keeps_its_outcomes_without_retention()
     {
@@ -177,8 +199,12 @@ public sealed class RejectionTests : IDisposable
 
     private sealed class Stock() : StateMachine<long[], long, long>([0], KeyedSumJson.Default)
     {
-        protected override long Apply(long command, CommandContext context) =>
-            command >= 0 ? State[0] += command : throw new CommandRejectedException("negative");
+        protected override long Apply(long command, CommandContext context) => command switch
+        {
+            > 0 => State[0] += command,
+            < 0 => throw new CommandRejectedException("negative"),
+            0 => throw new InvalidOperationException("a bug"),
+        };
     }
 
     private sealed class SqlStock(string database)

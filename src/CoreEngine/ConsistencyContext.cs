@@ -96,8 +96,8 @@ public sealed class ConsistencyContext(ClusterId cluster)
     }
 
     /// <summary>The level that includes what the client has written to or read from a document: AtLeast its position,
-    /// or Local without one. Once a document's position has been dropped, it also reads from a majority, which has
-    /// the client's acknowledged changes.</summary>
+    /// or Local without one. Once a document's position has been dropped, it also reads from enough replicas to
+    /// find every change with the document's default copies: usually a majority.</summary>
     /// <remarks>A position from before a restore is refused with AnotherHistory and left out of the text.</remarks>
     /// <exception cref="ArgumentException">The document belongs to another cluster.</exception>
     public DocumentRead For(Document document)
@@ -108,8 +108,9 @@ public sealed class ConsistencyContext(ClusterId cluster)
         {
             // A known position may be later than a dropped one, and from a replica that lacked those changes.
             ClientPosition? known = Find(new(PositionKind.Document, document.Number), document.Replication.History);
-            int replicas = _positions.HasDropped(PositionKind.Document) ? (document.Replication.Members / 2) + 1 : 0;
-            return new DocumentRead(known?.Document ?? default, replicas);
+            return new DocumentRead(
+                known?.Document ?? default,
+                _positions.HasDropped(PositionKind.Document) ? document.Replication.Waits.Quorum.CountReaders() : 0);
         }
     }
 

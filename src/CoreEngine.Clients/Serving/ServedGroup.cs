@@ -108,7 +108,8 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         for ((LiveLevel levels, SessionToken seen) = (new(), default); ;)
         {
             (ulong index, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
-            QueryResult<byte[]?> result = await ReadAsync(run, levels.After(seen), budget, default).ConfigureAwait(false);
+            Read level = levels.After(seen);
+            QueryResult<byte[]?> result = await ReadAsync(run, level, budget, default).ConfigureAwait(false);
             TimeSpan pause = AppliedSignal.PauseAfter(start);
             if (!result.IsGranted || result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
             {

@@ -157,17 +157,18 @@ public sealed class ContextTests : IAsyncLifetime
     }
 
     [SimulatedTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_dropped_document_is_read_from_a_majority(bool hasLaterPosition)
+    [InlineData(false, null)]
+    [InlineData(true, null)]
+    [InlineData(false, 1)]
+    public async Task A_dropped_document_is_read_from_enough_replicas(bool hasLaterPosition, int? copies)
     {
         await using var engines = await InMemoryCluster.StartAsync(3, static it => it with { Cluster = Cluster });
         Document[] documents = await Task.WhenAll(Enumerable.Range(1, 3).Select(async replica =>
-            await engines[(uint)replica].OpenDocumentAsync("likes", new DocumentOptions { Number = 7 })));
+            await engines[(uint)replica].OpenDocumentAsync("likes", new() { Number = 7, Copies = copies })));
         DocumentReceipt early = await documents[2].Counter("b").AddAsync(1, copies: 3);
-        engines.Partition(3);
+        engines.Partition(copies == 1 ? 1u : 3u);
         var first = new ConsistencyContext(Cluster);
-        Assert.Equal(2, first.Observe(await documents[0].Counter("a").AddAsync(5, copies: 2)).Copies);
+        Assert.Equal(Outcome.Acknowledged, first.Observe(await documents[0].Counter("a").AddAsync(5)).Outcome);
         for (byte other = 20; other < 36; other++)
         {
             first.Observe(DocumentAt(other, [1, 1, 5]), Guarantee.DocumentWrite);
@@ -176,6 +177,11 @@ public sealed class ContextTests : IAsyncLifetime
         ConsistencyContext context = Next(first);
         _ = hasLaterPosition ? context.Observe(early) : default;
         Assert.False((await documents[2].Counter("a").ReadAsync(context.For(documents[2]))).IsGranted);
+        if (copies is null)
+        {
+            Assert.Equal(5, (await documents[1].Counter("a").ReadAsync(context.For(documents[1]))).Value);
+        }
+
         engines.Heal();
         Assert.Equal(5, (await documents[2].Counter("a").ReadAsync(context.For(documents[2]))).Value);
     }

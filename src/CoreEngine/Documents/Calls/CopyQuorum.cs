@@ -66,6 +66,14 @@ internal sealed class CopyQuorum(DocumentReplication document, AntiEntropy sync)
             : Majority;
     }
 
+    /// <summary>Any thread: any this many replicas include one with each change that has the default copies.</summary>
+    internal int CountReaders()
+    {
+        (int members, Configuration current) = (document.Members, document.Control.Configuration);
+        Rule rule = _rule is var known && known.Members == current ? known : new(current);
+        return int.Max(1, members + 1 - int.Min(Configured ?? int.MaxValue, rule.Smallest));
+    }
+
     /// <summary>Any thread: whether this replica and these peers could meet the <see cref="Demand"/>.</summary>
     internal bool MeetsDemand(IReadOnlyCollection<uint> peers)
     {
@@ -186,6 +194,8 @@ internal sealed class CopyQuorum(DocumentReplication document, AntiEntropy sync)
 
     private sealed class Rule(Configuration members)
     {
+        private const int SearchedVotersMax = 16;
+
         private readonly QuorumSystem? _quorums = members.Members.IsEmpty ? null : new(members);
 
         internal Configuration Members => members;
@@ -193,9 +203,28 @@ internal sealed class CopyQuorum(DocumentReplication document, AntiEntropy sync)
         /// <summary>The voters that store documents.</summary>
         internal ulong Voters { get; } = QuorumSystem.MaskOf(members, static it => it.MayLead);
 
+        /// <summary>Any thread. No majority has fewer replicas, whatever their weights and zones.</summary>
+        internal int Smallest => field > 0 ? field : field = FindSmallest();
+
         /// <summary>A witness stores no documents, so a group that has one needs most of its other voters.</summary>
         internal bool IsMajority(ulong mask) => _quorums is not null && (_quorums.Voters == Voters
             ? _quorums.IsQuorum(mask)
             : 2 * BitOperations.PopCount(mask & Voters) > BitOperations.PopCount(Voters));
+
+        private int FindSmallest()
+        {
+            int smallest = BitOperations.PopCount(Voters);
+            if (smallest is 0 or > SearchedVotersMax)
+            {
+                return 1;
+            }
+
+            for (ulong mask = Voters; mask != 0; mask = (mask - 1) & Voters)
+            {
+                smallest = IsMajority(mask) ? int.Min(smallest, BitOperations.PopCount(mask)) : smallest;
+            }
+
+            return smallest;
+        }
     }
 }

@@ -302,6 +302,8 @@ public sealed class Document
 
     /// <summary>Reads what a <see cref="LocalDocument"/> lacks, as a delta for <see cref="LocalDocument.Import"/>.
     /// </summary>
+    /// <remarks>The delta confirms the client's imported changes, so the call waits until they have the copies that
+    /// <see cref="DocumentOptions.Copies"/> asks for. Without them it is refused with NoQuorum.</remarks>
     /// <param name="version">From <see cref="LocalDocument.Version"/>, or empty for the whole document. It is refused
     /// with DeltaInvalid or DeltaForeign if it is corrupt or belongs to another document.</param>
     /// <param name="read">How fresh the state must be.</param>

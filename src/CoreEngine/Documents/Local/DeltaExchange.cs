@@ -62,19 +62,44 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             return new Reading<byte[]>(null, default, Guarantee.Bottom, refusal);
         }
 
+        VersionVector confirmed = new();
         Reading<ByteBuffer> written = await document.ReadLargeAsync(
             document.Root,
-            (_, root, fits) =>
+            (store, root, fits) =>
             {
                 DeltaSubject subject = Subject;
+                VersionVector seen = subject.SharesHistory(since.Subject) ? new(since.Vector) : new();
+                seen.Join(State.Stable);
+                confirmed = ClientLedger.ConfirmationsFor(store, ClientLedger.Find(store, root), since.Pending, seen);
                 ByteBuffer target = ClientDelta.Begin(subject, []);
                 StateDelta.Write(target, State, root, since, State.MaxTimestamp, subject.Succeeds(since.Subject), fits);
                 return target;
             },
             read,
             cancellationToken).ConfigureAwait(false);
+        if (written.IsGranted && !await HasCopiesAsync(confirmed).ConfigureAwait(false))
+        {
+            ulong timeoutMs = (ulong)(document.Replication.Loop.Shard.ProposalTimeoutNs / 1_000_000);
+            return new Reading<byte[]>(null, default, Guarantee.Bottom, new(RefusalCode.NoQuorum, timeoutMs));
+        }
+
         byte[]? delta = written.IsGranted ? DeltaEnvelope.End(written.Value!) : null;
         return new Reading<byte[]>(delta, written.Token, written.Guarantee, written.Refusal);
+    }
+
+    /// <summary>A client stops sending a change that a delta confirms, so that is an acknowledgement too.</summary>
+    private async ValueTask<bool> HasCopiesAsync(VersionVector confirmed)
+    {
+        int copies = document.Resolve(null);
+        if (confirmed.Length == 0 || copies <= 1)
+        {
+            return true;
+        }
+
+        WaitResult held = await document.Replication.Waits
+            .CopiesAsync(new(document.Number, confirmed), copies, CopyWait.Fresh, cancellationToken)
+            .ConfigureAwait(false);
+        return held.Refusal.Code == RefusalCode.None;
     }
 
     internal ValueTask<DocumentReceipt> ImportAsync(ReadOnlySpan<byte> bytes, int copies, DeltaOptions options)

@@ -21,14 +21,19 @@ internal sealed class ShardRequests(IIoRing ring)
     internal bool IsEmpty => _waiting.IsEmpty;
 
     /// <param name="lost">Runs instead of the request, on any thread, if the shard has stopped.</param>
-    internal void Add(Action request, Action? lost)
+    /// <param name="wakes">False if the caller knows that the shard will be woken soon.</param>
+    internal void Add(Action request, Action? lost, bool wakes = true)
     {
         lock (_gate)
         {
             if (!_isClosed)
             {
                 _waiting.Enqueue((request, lost));
-                ring.Wake();
+                if (wakes)
+                {
+                    ring.Wake();
+                }
+
                 return;
             }
         }

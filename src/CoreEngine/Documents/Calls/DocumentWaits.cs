@@ -145,6 +145,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         EndArrivals();
         foreach (Wait wait in _waits.Concat(_copyWaits))
         {
+            // Polling counts the holders only of the oldest waits.
+            _ = wait.Copies > 0 && !document.IsBusy ? FindHolders(wait) : 0;
             End(wait, Stopped);
         }
 
@@ -214,7 +216,9 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         _arrivals.Enqueue(wait);
         if (Interlocked.Exchange(ref _isSignalled, 1) == 0)
         {
-            document.Loop.Post(OnArrival, OnShardStopped);
+            // The changes of one write arrive together. A turn for each would compete with their replication.
+            bool isCoalesced = document.Loop.Shard.Completions.TryCoalesceWake();
+            document.Loop.Requests.Add(OnArrival, OnShardStopped, wakes: !isCoalesced);
         }
 
         return wait;

@@ -26,7 +26,7 @@ public sealed class HangingBackupTests
     {
         await using Cluster cluster =
             await Cluster.OpenAsync(2, static it => QuickClose(it) with { MemoryBudgetBytes = 64 << 20 });
-        Document[] documents = await OpenAsync(cluster, 2, default, Carts with { EventBytes = 64 * 1024 });
+        Document[] documents = await OpenAsync(cluster, 2, default, Offline with { EventBytes = 64 * 1024 });
         await RewriteAsync(documents[0], 1);
         await UntilAsync(() => HasAsync(documents[1], 1));
         await using var destination = new HangingStream(hangsAt);

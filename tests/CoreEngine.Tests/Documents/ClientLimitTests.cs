@@ -171,7 +171,7 @@ public sealed class ClientLimitTests
         var early = LocalDocument.Load((await notes.ExportAsync(default)).Value);
         await Task.WhenAll(cluster.StopAsync(2), cluster.StopAsync(3));
         Document other = await cluster.Engine(1).Documents.OpenAsync("other");
-        Assert.Equal(Outcome.Acknowledged, (await other.Set("s").AddAsync("only here")).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await other.Set("s").AddAsync("only here")).Outcome);
         byte[] version = early.Version();
         Assert.Equal(LocalResult.Applied, early.Import((await notes.ExportAsync(version)).Value));
         Assert.Equal(version, early.Version());

@@ -47,7 +47,7 @@ public sealed class DeltaExchangeTests
     public async Task Without_a_majority_counting_must_be_asked_for()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, DocumentSteps.QuickClose);
-        Document cart = (await DocumentSteps.OpenAsync(cluster, 3, default))[0];
+        Document cart = (await DocumentSteps.OpenAsync(cluster, 3, default, DocumentSteps.Offline))[0];
         await Task.WhenAll(cluster.StopAsync(2), cluster.StopAsync(3));
         var client = new LocalDocument("carts");
         Commit(client, new DocumentChange().Add(client.Set("cart"), "tea"));

@@ -70,8 +70,8 @@ public sealed class DocumentErasureTests
         Document alone = await cluster.Engine(3).Documents.OpenAsync("alone");
         Assert.Equal(3, (await alone.Counter("n").AddAsync(1, copies: 3)).Copies);
         await cluster.StopAsync(1, 2);
-        Assert.Equal(Outcome.Acknowledged, (await alone.Register("note").SetAsync(Secret)).Outcome);
-        Assert.Equal(Outcome.Acknowledged, (await cluster.Engine(3).Documents.DeleteAsync("alone")).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await alone.Register("note").SetAsync(Secret)).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await cluster.Engine(3).Documents.DeleteAsync("alone")).Outcome);
         await cluster.StopAsync(3);
 
         await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));

@@ -167,7 +167,8 @@ public sealed class DocumentHistoryTests
     [Trait("Category", "Slow")]
     public async Task A_replica_that_starts_alone_knows_its_history_and_a_forced_recovery_changes_it()
     {
-        await using Cluster cluster = await Cluster.OpenAsync(3, DocumentSteps.QuickClose);
+        await using Cluster cluster = await Cluster.OpenAsync(
+            3, static options => DocumentSteps.QuickClose(options) with { NamedDocuments = new() { Copies = 1 } });
         Document[] all = await Task.WhenAll(OpenAsync(cluster, 1), OpenAsync(cluster, 2), OpenAsync(cluster, 3));
         await OrderAsync(_alice, all[0], "tea");
         var token = DocumentRead.AtLeast((await all[0].KeysAsync()).Token);

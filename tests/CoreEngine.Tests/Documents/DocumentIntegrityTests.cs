@@ -85,12 +85,12 @@ public sealed class DocumentIntegrityTests
         DocumentReceipt ordered = await carts[0].CommitAsync(
             new DocumentChange().Add(carts[0].Set("customers"), "Ada").Add(carts[0].Set("orders"), "Ada's"),
             cancellationToken: patience.Token);
-        Assert.Equal(Outcome.Acknowledged, ordered.Outcome);
+        Assert.Equal(Outcome.LocalOnly, ordered.Outcome);
         await cluster.StopAsync(1);
         await cluster.StartAsync(2);
         Document second = await cluster.Engine(2).OpenDocumentAsync("carts", Carts, patience.Token);
         DocumentReceipt removed = await second.Set("customers").RemoveAsync("Ada", cancellationToken: patience.Token);
-        Assert.Equal(Outcome.Acknowledged, removed.Outcome);
+        Assert.Equal(Outcome.LocalOnly, removed.Outcome);
         Assert.Empty((await second.Set("customers").ReadAsync(default, patience.Token)).Value!);
 
         await cluster.StartAsync(1);

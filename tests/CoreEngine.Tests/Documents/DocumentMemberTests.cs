@@ -52,7 +52,7 @@ public sealed class DocumentMemberTests
         await cluster.StopAsync(1);
         await cluster.StopAsync(2);
         DocumentReceipt alone = await carts[2].Counter("visits").AddAsync(10, cancellationToken: patience.Token);
-        Assert.Equal(Outcome.Acknowledged, alone.Outcome);
+        Assert.Equal(Outcome.LocalOnly, alone.Outcome);
         await cluster.StopAsync(3);
         await cluster.StartAsync(1);
         await cluster.StartAsync(2);
@@ -99,7 +99,7 @@ public sealed class DocumentMemberTests
         DocumentReceipt first = default;
         await UntilAsync(async () =>
         {
-            first = await restored.Counter("visits").AddAsync(100, cancellationToken: patience.Token);
+            first = await restored.Counter("visits").AddAsync(100, 1, patience.Token);
             return first.Refusal.Code != RefusalCode.NoActorNumber;
         });
         Assert.Equal(default, first.Refusal);

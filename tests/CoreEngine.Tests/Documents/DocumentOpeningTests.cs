@@ -110,7 +110,7 @@ public sealed class DocumentOpeningTests
         await cluster.StartAsync(2);
         _ = await Assert.ThrowsAsync<EngineOpenException>(() => Open(cluster, 2, "mistyped", 20));
         Document alone = await Open(cluster, 2, "known", 20);
-        Assert.Equal(Outcome.Acknowledged, (await alone.Counter("n").AddAsync(10)).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await alone.Counter("n").AddAsync(10)).Outcome);
         await cluster.StartAsync(1);
         known = await Open(cluster, 1, "known", 20);
         Assert.Equal(11, (await known.Counter("n").ReadAsync(DocumentRead.Quorum(2))).Value);

@@ -75,7 +75,7 @@ public sealed class DocumentPromiseTests
         Assert.All(
             await Task.WhenAll(pending),
             static receipt => Assert.Equal(
-                (Outcome.Unknown, RefusalCode.TooFewCopies), (receipt.Outcome, receipt.Refusal.Code)));
+                (Outcome.LocalOnly, RefusalCode.TooFewCopies), (receipt.Outcome, receipt.Refusal.Code)));
     }
 
     [Fact]

@@ -18,6 +18,9 @@ internal static class DocumentSteps
         OpenTimeout = Cluster.Patience,
     };
 
+    /// <summary>As an offline-first application opens it.</summary>
+    internal static readonly DocumentOptions Offline = Carts with { Copies = 1 };
+
     /// <summary>For tests that stop a majority, which leaves nobody to hand leadership to.</summary>
     internal static EngineOptions QuickClose(EngineOptions options) =>
         options with { CloseTimeout = TimeSpan.FromMilliseconds(200) };

@@ -119,7 +119,7 @@ public sealed class LargeDocumentTests
         Task busy = isRead ? d[0].Object(type, "t").ReadAsync().AsTask() : d[0].Object(type, "t").DoAsync(0).AsTask();
         await type.Entered.Task.Within(Cluster.Patience);
         Task<DocumentStatus> status = d[0].StatusAsync().AsTask();
-        DocumentReceipt remote = await d[1].Counter("n").AddAsync(5);
+        DocumentReceipt remote = await d[1].Counter("n").AddAsync(5, copies: 1);
         Assert.Equal(Outcome.Committed, (await cluster.CommitAsync(1)).Outcome);
         Assert.False(busy.IsCompleted || status.IsCompleted);
 
@@ -192,24 +192,24 @@ public sealed class LargeDocumentTests
     [SimulatedFact]
     public async Task Waits_for_an_absent_replica_end_on_cancellation_and_on_disposal()
     {
-        await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
-        DocumentCounter counter = (await OpenAsync(cluster, 2, default))[0].Counter("n");
-        await cluster.StopAsync(2);
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        DocumentCounter counter = (await OpenAsync(cluster, 3, default))[0].Counter("n");
+        await cluster.StopAsync(3);
         using var cancel = new CancellationTokenSource();
         Task[] cancelled =
         [
-            counter.AddAsync(1, 2, cancel.Token).AsTask(),
-            counter.ReadAsync(DocumentRead.Quorum(2), cancel.Token).AsTask(),
+            counter.AddAsync(1, 3, cancel.Token).AsTask(),
+            counter.ReadAsync(DocumentRead.Quorum(3), cancel.Token).AsTask(),
         ];
-        Task<Reading<long>> read = counter.ReadAsync(DocumentRead.Quorum(2)).AsTask();
-        Task<DocumentReceipt> write = counter.AddAsync(1, 2).AsTask();
+        Task<Reading<long>> read = counter.ReadAsync(DocumentRead.Quorum(3)).AsTask();
+        Task<DocumentReceipt> write = counter.AddAsync(1, 3).AsTask();
         _ = await counter.AddAsync(1);
         await cancel.CancelAsync();
         await Assert.AllAsync(cancelled, static task => Assert.ThrowsAnyAsync<OperationCanceledException>(() => task));
 
         await cluster.StopAsync(1);
         Assert.False((await read.Within(Cluster.Patience)).IsGranted);
-        Assert.Equal((Outcome.Unknown, 1), ((await write.Within(Cluster.Patience)).Outcome, (await write).Copies));
+        Assert.Equal((Outcome.LocalOnly, 2), ((await write.Within(Cluster.Patience)).Outcome, (await write).Copies));
     }
 
     [Fact]

@@ -65,7 +65,7 @@ public sealed class NamedDocumentTests
 
         await cluster.StartAsync(2);
         Document stale = await Open(cluster, 2, "cart");
-        Assert.Equal(Outcome.Acknowledged, (await stale.Set("items").AddAsync("late")).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await stale.Set("items").AddAsync("late")).Outcome);
         _ = await (await Open(cluster, 2, "again")).Set("items").AddAsync("late");
         Task<List<DocumentNotice>> watch = stale.WatchAsync().ToListAsync().AsTask();
         await cluster.StartAsync(1);

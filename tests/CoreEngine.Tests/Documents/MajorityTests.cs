@@ -1,0 +1,261 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
+using CoreEngine.Simulation.Engines;
+using CoreEngine.Tests.Support;
+using Xunit;
+using static CoreEngine.Tests.Documents.DocumentSteps;
+
+namespace CoreEngine.Tests.Documents;
+
+/// <summary>Goal: by default, an acknowledged change is on a majority of the disks, and any other says so soon.
+/// Method: whole engines in virtual time, with replicas stopped, cut off or wiped.</summary>
+public sealed class MajorityTests
+{
+    private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(500);
+
+    [SimulatedTheory]
+    [InlineData(1, 1)]
+    [InlineData(2, 2)]
+    [InlineData(3, 2)]
+    [InlineData(5, 3)]
+    public async Task Every_kind_of_change_is_on_a_majority_when_it_is_acknowledged(int replicas, int majority)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(replicas, QuickClose);
+        Document[] all = await OpenAsync(cluster, replicas, default);
+        foreach (Func<ValueTask<DocumentReceipt>> change in await ChangesAsync(cluster, all[0]))
+        {
+            DocumentReceipt receipt = await change();
+            Assert.Equal(Outcome.Acknowledged, receipt.Outcome);
+            Assert.InRange(receipt.Copies, majority, replicas);
+            int holders = cluster.Running.Count(id => cluster.Engine(id).Host.Documents.All.Any(
+                it => it.Identity.Id == receipt.Token.Document
+                    && it.Replication is { } document && receipt.Token.IsCoveredBy(document.Machine.State.Vector)));
+            Assert.InRange(holders, majority, replicas);
+        }
+    }
+
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_cut_off_replica_stores_each_change_and_says_so_at_once(bool isSilent)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document[] all = await OpenAsync(cluster, 3, default);
+        Func<ValueTask<DocumentReceipt>>[] changes = await ChangesAsync(cluster, all[0]);
+        CutOff(cluster, isSilent);
+        DocumentReceipt first = await WithinAsync(isSilent ? 8 * Moment : Moment, all[0].Counter("n").AddAsync(5));
+        Assert.Equal((Outcome.LocalOnly, 1, 5L), (first.Outcome, first.Copies, first.Result));
+        Assert.Equal(new Refusal(RefusalCode.TooFewCopies, 1, 2), first.Refusal);
+        Assert.Equal(Guarantee.Bottom, first.Guarantee);
+        _ = Assert.Throws<InvalidOperationException>(() => first.EnsureSuccess());
+        Assert.Equal(5, (await all[0].Counter("n").ReadAsync(DocumentRead.AtLeast(first.Token))).Value);
+        foreach (Func<ValueTask<DocumentReceipt>> change in changes)
+        {
+            Assert.Equal(Outcome.LocalOnly, (await WithinAsync(Moment / 5, change())).Outcome);
+        }
+
+        Assert.Equal(Outcome.Acknowledged, (await all[0].Counter("n").AddAsync(1, copies: 1)).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await all[0].WaitForCopiesAsync(first)).Outcome);
+        ValueTask<DocumentReceipt> waiting = all[0].WaitForCopiesAsync(first);
+        Heal(cluster);
+        DocumentReceipt copied = await waiting;
+        Assert.Equal((Outcome.Acknowledged, default, 5L), (copied.Outcome, copied.Refusal, copied.Result));
+        Assert.Equal(Outcome.Acknowledged, (await all[0].Counter("n").AddAsync(1)).Outcome);
+        Assert.Equal(8, (await all[1].Counter("n").ReadAsync(DocumentRead.Quorum(2))).Value);
+        _ = await Assert.ThrowsAsync<ArgumentException>(() => all[1].WaitForCopiesAsync(first).AsTask());
+    }
+
+    [SimulatedFact]
+    public async Task One_option_acknowledges_changes_offline()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(
+            3, static options => QuickClose(options) with { NamedDocuments = new() { Copies = 1 } });
+        Document[] all = await OpenAsync(cluster, 3, default, Offline);
+        Func<ValueTask<DocumentReceipt>>[] changes = await ChangesAsync(cluster, all[0]);
+        CutOff(cluster, isSilent: true);
+        foreach (Func<ValueTask<DocumentReceipt>> change in changes)
+        {
+            DocumentReceipt receipt = await WithinAsync(Moment / 5, change());
+            Assert.Equal((Outcome.Acknowledged, 1), (receipt.Outcome, receipt.Copies));
+        }
+
+        Assert.Equal(Outcome.LocalOnly, (await all[0].Counter("n").AddAsync(1, copies: 2)).Outcome);
+        _ = await Assert.ThrowsAnyAsync<ArgumentException>(
+            () => cluster.Engine(1).OpenDocumentAsync("other", new() { Number = 10, Copies = 0 }).AsTask());
+    }
+
+    [SimulatedFact]
+    public async Task An_export_does_not_confirm_an_import_that_only_one_replica_has()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document carts = (await OpenAsync(cluster, 3, default))[0];
+        var client = new LocalDocument("carts");
+        _ = client.Commit(new DocumentChange().Add(client.Set("cart"), "tea")).EnsureSuccess();
+        CutOff(cluster, isSilent: false);
+        Assert.Equal(Outcome.LocalOnly, (await carts.ImportAsync(client.ExportPending())).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await carts.ImportAsync(client.ExportPending())).Outcome);
+        Assert.Equal(RefusalCode.NoQuorum, (await carts.ExportAsync(client.Version())).Refusal.Code);
+        var reader = LocalDocument.Load((await carts.ExportAsync(default)).Value);
+        Assert.Equal(["tea"], reader.View.Read(reader.Set("cart")));
+
+        Heal(cluster);
+        await UntilAsync(async () => (await carts.ExportAsync(client.Version())) is { IsGranted: true } reply
+            && client.Import(reply.Value).Refusal == default);
+        Assert.Equal(0, client.PendingChanges);
+    }
+
+    [SimulatedTheory]
+    [InlineData(3, null, 2)]
+    [InlineData(5, null, 3)]
+    [InlineData(3, 3, 3)]
+    public async Task A_document_that_is_open_on_one_replica_gets_the_spare_copies_it_needs(
+        int replicas, int? copies, int expected)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(replicas, QuickClose);
+        _ = await OpenAsync(cluster, replicas, default);
+        Document own = await cluster.Engine(2).OpenDocumentAsync("own", Carts with { Number = 10 });
+        DocumentReceipt receipt = await WithinAsync(2 * Moment, own.Counter("n").AddAsync(1, copies));
+        Assert.Equal((Outcome.Acknowledged, expected), (receipt.Outcome, receipt.Copies));
+        Assert.Equal(expected, cluster.Running.Count(id => cluster.Engine(id).Host.Documents.Find(10) is not null));
+    }
+
+    [SimulatedFact]
+    public async Task Only_the_first_change_waits_for_peers_that_answer_but_store_nothing()
+    {
+        await using Cluster cluster = Cluster.Unformatted(2, QuickClose);
+        Volume volume = VirtualEnvironment.Current.VolumeAt(cluster.Directory(2));
+        foreach (uint replica in cluster.Replicas)
+        {
+            cluster.Format(replica);
+            await cluster.StartAsync(replica);
+        }
+
+        Document[] all = await OpenAsync(cluster, 2, default);
+        volume.IsStalled = true;
+        DocumentReceipt last = await all[0].Counter("n").AddAsync(1);
+        Assert.Equal(Outcome.LocalOnly, last.Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await WithinAsync(Moment / 5, all[0].Counter("n").AddAsync(1))).Outcome);
+        volume.IsStalled = false;
+        await UntilAsync(async () => (await all[0].WaitForCopiesAsync(last)).Outcome == Outcome.Acknowledged);
+        Assert.Equal(Outcome.Acknowledged, (await all[0].Counter("n").AddAsync(1)).Outcome);
+    }
+
+    [SimulatedFact]
+    public async Task A_learner_is_neither_awaited_nor_counted()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document[] all = await OpenAsync(cluster, 3, default);
+        cluster.Format(4);
+        _ = await cluster.OpenEngineAsync(4);
+        Task<Document> joining = cluster.Engine(4).OpenDocumentAsync("carts", Carts).AsTask();
+        await ChangeAsync(stop => all[0].Control.AddLearnerAsync(4, cluster.Address(4), false, stop), default);
+        Document learner = await joining;
+        MachineOf(cluster, 1).Partition = MachineOf(cluster, 4).Partition = 1;
+
+        DocumentReceipt beside = await all[0].Counter("n").AddAsync(1);
+        Assert.Equal((Outcome.LocalOnly, 2), (beside.Outcome, beside.Copies));
+        Assert.Equal(Outcome.LocalOnly, (await learner.Counter("n").AddAsync(1)).Outcome);
+        Assert.Equal(Outcome.Acknowledged, (await all[1].Counter("n").AddAsync(1)).Outcome);
+    }
+
+    [SimulatedFact]
+    public async Task A_waiting_change_follows_a_change_of_members()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(4, QuickClose);
+        Document[] all = await OpenAsync(cluster, 4, default);
+        MachineOf(cluster, 1).Cuts.Add(MachineOf(cluster, 3));
+        MachineOf(cluster, 3).Cuts.Add(MachineOf(cluster, 1));
+        await cluster.StopAsync(4);
+
+        // Replica 3 stays in the control group, but has no document to store the change in.
+        await all[2].CloseAsync();
+        Task<DocumentReceipt> waiting = all[0].WaitForCopiesAsync(await all[0].Counter("n").AddAsync(1, 2)).AsTask();
+        await Ambient.Delay(Moment);
+        Assert.False(waiting.IsCompleted);
+        await ChangeAsync(stop => all[1].Control.RemoveAsync(4, stop), default);
+        Assert.Equal((Outcome.Acknowledged, 2), ((await waiting).Outcome, (await waiting).Copies));
+    }
+
+    [SimulatedFact]
+    public async Task Rights_are_not_spent_twice_after_a_disk_is_lost()
+    {
+        const int Seats = 50;
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document[] all = await OpenAsync(cluster, 3, default, Carts with { RightsLease = 10 * Moment });
+        DocumentBoundedCounter seats = all[0].BoundedCounter("seats");
+        _ = (await seats.AddAsync(Seats, copies: 3)).EnsureSuccess();
+
+        // The machine sells, loses its network with sales in flight, goes on selling, and then loses its disk.
+        MachineOf(cluster, 1).Delay = TimeSpan.FromMilliseconds(20);
+        DocumentReceipt[] early = await SellAsync();
+        Task<DocumentReceipt[]> late = SellAsync();
+        CutOff(cluster, isSilent: false);
+        DocumentReceipt[] sales = [.. early, .. await late, .. await SellAsync()];
+        await cluster.StopAsync(1);
+        Directory.Delete(cluster.Directory(1), recursive: true);
+        await ChangeAsync(stop => all[1].Control.RemoveAsync(1, stop), default);
+
+        int sold = sales.Count(static it => it.Outcome == Outcome.Acknowledged);
+        Assert.InRange(sold, early.Length, Seats);
+        await UntilAsync(async () => await SellFromReserveAsync());
+        for (sold++; await SellFromReserveAsync();)
+        {
+            sold++;
+        }
+
+        Assert.Equal(Seats, sold);
+
+        Task<DocumentReceipt[]> SellAsync() =>
+            Task.WhenAll(Enumerable.Range(0, 10).Select(_ => seats.AddAsync(-1).AsTask()));
+
+        async Task<bool> SellFromReserveAsync() =>
+            (await all[1].CommitInOrderAsync(new DocumentChange().Add(seats, -1))).Outcome == Outcome.Committed;
+    }
+
+    /// <summary>A write, a change with nothing to write, a flush, an import, and a named write and deletion.</summary>
+    private static async Task<Func<ValueTask<DocumentReceipt>>[]> ChangesAsync(Cluster cluster, Document document)
+    {
+        DocumentCatalog catalog = cluster.Engine(1).Documents;
+        Document named = await catalog.OpenAsync("named");
+        TextEditor editor = (await document.Text("text").OpenAsync()).Value!;
+        editor.Text.Insert(0, "typed");
+        var client = new LocalDocument("carts");
+        _ = client.Commit(new DocumentChange().Add(client.Set("cart"), "tea")).EnsureSuccess();
+        return
+        [
+            () => document.Counter("n").AddAsync(1),
+            () => document.Set("cart").RemoveAsync("absent"),
+            () => editor.FlushAsync(),
+            () => document.ImportAsync(client.ExportPending()),
+            () => named.Set("items").AddAsync("pear"),
+            () => catalog.DeleteAsync("named"),
+        ];
+    }
+
+    private static VirtualNetwork.Machine MachineOf(Cluster cluster, uint replica) =>
+        VirtualEnvironment.Current.Network.MachineAt(cluster.Address(replica));
+
+    /// <param name="isSilent">Frames vanish, and no connection is closed.</param>
+    private static void CutOff(Cluster cluster, bool isSilent)
+    {
+        MachineOf(cluster, 1).Partition = 1;
+        if (!isSilent)
+        {
+            MachineOf(cluster, 1).Reset();
+        }
+    }
+
+    private static void Heal(Cluster cluster) => MachineOf(cluster, 1).Partition = 0;
+
+    private static async Task<DocumentReceipt> WithinAsync(TimeSpan limit, ValueTask<DocumentReceipt> change)
+    {
+        DateTimeOffset start = Ambient.UtcNow;
+        DocumentReceipt receipt = await change;
+        Assert.InRange(Ambient.UtcNow - start, TimeSpan.Zero, limit);
+        return receipt;
+    }
+}

@@ -66,7 +66,7 @@ internal sealed class Clients(IDeployment deployment)
         int number = Interlocked.Increment(ref _last);
         Task<bool> write = deployment.WriteAsync(id, part, number, timeout.Token);
         return await Record.ExceptionAsync(() => write) is null && await write
-            && _writes.TryAdd(number, new(part, part is Parts.Named or Parts.Rooms ? disk : 0, disk, Ambient.UtcNow));
+            && _writes.TryAdd(number, new(part, part is Parts.Named ? disk : 0, disk, Ambient.UtcNow));
     }
 
     /// <summary>A change with one copy may go with its disk.</summary>
@@ -121,6 +121,6 @@ internal sealed class Clients(IDeployment deployment)
     /// <param name="Disk">That of the replica that acknowledged it.</param>
     private sealed record Write(Parts Part, int OnlyDisk, int Disk, DateTimeOffset At)
     {
-        internal bool IsOrdered => Part is not (Parts.Document or Parts.Named or Parts.Rooms);
+        internal bool IsOrdered => Part is not (Parts.Document or Parts.Named or Parts.Catalog or Parts.Rooms);
     }
 }

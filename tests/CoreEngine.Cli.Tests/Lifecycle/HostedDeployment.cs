@@ -19,6 +19,7 @@ using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Simulation.Engines;
 using CoreEngine.Yjs;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
@@ -172,9 +173,11 @@ internal sealed class HostedDeployment : IDeployment
             case Parts.Rooms:
                 await Get<Engine>(id).ApplyYjsUpdateAsync(RoomOf(number), InsertionOf(number), null, token);
                 return true;
+            case Parts.Catalog:
+                return await CatalogPart.WriteAsync(Get<Engine>(id).Documents, number, token);
             default:
                 DocumentSet set = await SetOfAsync(id, part, token);
-                int copies = part == Parts.Document ? int.Min(2, Get<Engine>(id).Members.Count) : 1;
+                int? copies = part == Parts.Document ? null : 1;
                 return (await set.AddAsync($"{number}", copies, token)).Outcome == Outcome.Acknowledged;
         }
     }
@@ -204,6 +207,8 @@ internal sealed class HostedDeployment : IDeployment
                     numbers.Select(RoomOf).Distinct().Select(room => Get<Engine>(id).ReadYjsRoomAsync(room, token)));
                 string text = string.Concat(rooms.Select(static it => Encoding.ASCII.GetString(it ?? [])));
                 return numbers.Where(it => text.Contains($"<{it}>", StringComparison.Ordinal));
+            case Parts.Catalog:
+                return await CatalogPart.ReadAsync(Get<Engine>(id).Documents, numbers, token);
             default:
                 var read = await (await SetOfAsync(id, part, token)).ReadAsync(default, token);
                 return read.IsGranted ? read.Value!.Select(int.Parse) : throw new IOException($"{read.Refusal}");

@@ -16,10 +16,10 @@ public enum Parts
     Store = 4,
     Cache = 8,
 
-    /// <summary>A numbered document, written with two copies.</summary>
+    /// <summary>A numbered document or the server's, written with the default copies.</summary>
     Document = 16,
 
-    /// <summary>A named document or the server's, written with one copy.</summary>
+    /// <summary>A named document or the server's, whose writes count once one replica has stored them.</summary>
     Named = 32,
     Rooms = 64,
 
@@ -39,6 +39,9 @@ public enum Parts
 
     /// <summary>A replicated class that is written through a client.</summary>
     Remote = 4096,
+
+    /// <summary>Named documents that are written and deleted with the default copies.</summary>
+    Catalog = 8192,
 }
 
 /// <summary>How a replica ends. In real time, all are a kill.</summary>

@@ -28,6 +28,9 @@ public enum Act
 
     /// <summary>All disks are lost, and a start says which scheduled backup to restore.</summary>
     RestoreAdvised,
+
+    /// <summary>One disk is lost at any moment, whether or not the replicas are ready.</summary>
+    LoseDisk,
 }
 
 /// <summary>Carries out the steps. The seed fixes their choices, and in a simulation their timing too.</summary>
@@ -37,7 +40,7 @@ internal sealed class Operator(Site site, Random random)
 
     private IDeployment Deployment => site.Deployment;
 
-    private IEnumerable<Parts> SingleCopyParts => site.Clients.Kinds.Intersect([Parts.Named, Parts.Rooms]);
+    private IEnumerable<Parts> SingleCopyParts => site.Clients.Kinds.Intersect([Parts.Named]);
 
     internal async Task FormAsync(int replicas = 3)
     {
@@ -87,7 +90,8 @@ internal sealed class Operator(Site site, Random random)
         }
 
         // A disaster does not wait for permission.
-        await (act == Act.RestoreAdvised ? Ambient.Delay(random.Next(3000)) : site.ReachAsync(HealthStatus.Degraded));
+        bool isDisaster = act is Act.RestoreAdvised or Act.LoseDisk;
+        await (isDisaster ? Ambient.Delay(random.Next(3000)) : site.ReachAsync(HealthStatus.Degraded));
         await (act switch
         {
             Act.RollRestarts => RollAsync(Shuffle(site.Running)),
@@ -101,6 +105,7 @@ internal sealed class Operator(Site site, Random random)
             Act.CutLinks => CutLinksAsync(Pick()),
             Act.HealWithOneDown => HealWithOneDownAsync(),
             Act.LoseMajority => LoseMajorityAsync(Shuffle(site.Running)),
+            Act.LoseDisk => LoseDiskAsync([.. site.Running.OrderBy(_ => random.Next())]),
             Act.Restore => RestoreAsync(),
             _ => RestoreAdvisedAsync(),
         });
@@ -146,6 +151,30 @@ internal sealed class Operator(Site site, Random random)
         }
     }
 
+    /// <summary>The disk has changes in flight, or its replica or another one is cut off. The replica that has the
+    /// other copies may be down when the disk is replaced.</summary>
+    private async Task LoseDiskAsync(int[] order)
+    {
+        (int lost, int holder) = (order[0], order[1]);
+        int[] cut = Ambient.IsSimulated ? random.GetItems<int[]>([[], [lost], [order[^1]]], 1)[0] : [];
+        site.Links.Delay(TimeSpan.FromMilliseconds(random.Next(40)));
+        await site.Clients.StopAsync(lost);
+        site.Clients.Start(lost, site.Disks[lost], TimeSpan.FromMilliseconds(20));
+        Array.ForEach(cut, id => site.SetPartition(id, 1));
+        await Ambient.Delay(random.Next(cut is [] ? 500 : 5000));
+        int[] down = random.Next(3) == 0 ? [holder] : [];
+        await Task.WhenAll(site.WipeAsync([lost]), site.KillAsync(down));
+        site.Links.Delay(default);
+        Array.ForEach(cut, id => site.SetPartition(id, 0));
+        await Task.WhenAll(site.StartAsync(lost), StartLaterAsync());
+
+        async Task StartLaterAsync()
+        {
+            await Ambient.Delay(down is [] ? 0 : random.Next(5000));
+            await site.StartAsync([.. down.Except(site.Running)]);
+        }
+    }
+
     /// <summary>The volume has changes that no other replica has, and the remedy must keep them.</summary>
     private async Task MountLateAsync(int id)
     {
@@ -179,7 +208,7 @@ internal sealed class Operator(Site site, Random random)
         site.Links.Block(Links.All);
         await RestartAsync(id);
         await site.UntilUnreadyAsync(id, NoMember);
-        foreach (Parts part in SingleCopyParts)
+        foreach (Parts part in site.Clients.Kinds.Intersect([Parts.Named, Parts.Rooms]))
         {
             bool isTaken = await site.Clients.TryWriteAsync(id, site.Disks[id], part);
             site.Require(!isTaken, $"replica {id} is outside, and acknowledges a write to {part}");

@@ -29,6 +29,27 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     [InlineData(4)]
     public Task A_simulated_site_loses_nothing_and_ends_healthy(int seed) => SimulateAsync(seed);
 
+    [Theory]
+    [Trait("Category", "Slow")]
+    [Trait("Time", "Virtual")]
+    [InlineData(1, 3)]
+    [InlineData(2, 5)]
+    public Task A_disk_that_is_lost_at_any_moment_takes_no_acknowledged_change_with_it(int seed, int replicas) =>
+        new VirtualEnvironment((ulong)seed).RunAsync(
+            async () =>
+            {
+                var random = new Random(unchecked((int)new Model.Prng((ulong)seed).Next()));
+                await using var site = new Site(new HostedDeployment(Parts.Document | Parts.Catalog));
+                site.ChooseEnding = () => random.Next(2) == 0 ? Ending.Kill : Ending.PowerCut;
+                var staff = new Operator(site, random);
+                await staff.FormAsync(replicas);
+                for (int step = 0; step < Steps; step++)
+                {
+                    await staff.RunAsync(Act.LoseDisk);
+                }
+            },
+            Limit);
+
     [Fact]
     [Trait("Category", "Slow")]
     [Trait("Time", "Virtual")]
@@ -97,7 +118,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     private static IDeployment DrawDeployment(Random random) => random.Next(12) switch
     {
         < 3 when !Ambient.IsSimulated => new ServerDeployment(),
-        3 => new HostedDeployment(Parts.All | Parts.Remote),
+        3 => new HostedDeployment(Parts.All | Parts.Remote | Parts.Catalog),
         _ => new HostedDeployment(DrawParts(random)),
     };
 
@@ -107,12 +128,13 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
         .Where(part => part != Parts.All && random.Next(OddsOf(part)) == 0)
         .DefaultIfEmpty(Parts.Group).Aggregate(static (all, part) => all | part);
 
-    private static int OddsOf(Parts part) => part is Parts.Named or Parts.Tenant ? 2 : part == Parts.Remote ? 4 : 8;
+    private static int OddsOf(Parts part) =>
+        part is Parts.Named or Parts.Tenant ? 2 : part is Parts.Remote or Parts.Document or Parts.Catalog ? 4 : 8;
 
     private static Act[] ActsOf(bool isListed, Backups backups) =>
-        isListed ? [Act.RollRestarts, Act.RollNewDisks, Act.SendCommands]
-        : backups == Backups.Directory ? [.. Enum.GetValues<Act>(), Act.RollNewDisks, Act.RestoreAdvised]
-        : [.. Enum.GetValues<Act>().Except([Act.RestoreAdvised]), Act.RollNewDisks];
+        isListed ? [Act.RollRestarts, Act.RollNewDisks, Act.SendCommands, Act.LoseDisk]
+        : backups == Backups.Directory ? [.. Enum.GetValues<Act>(), Act.RollNewDisks, Act.LoseDisk, Act.RestoreAdvised]
+        : [.. Enum.GetValues<Act>().Except([Act.RestoreAdvised]), Act.RollNewDisks, Act.LoseDisk];
 
     private Task SimulateAsync(int seed) => new VirtualEnvironment((ulong)seed).RunAsync(() => RunAsync(seed), Limit);
 

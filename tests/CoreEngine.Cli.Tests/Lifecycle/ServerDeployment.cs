@@ -27,7 +27,8 @@ internal sealed class ServerDeployment : IDeployment
     /// <summary>If set, the servers begin with that release's tool.</summary>
     internal static string? ReleasedTool => Environment.GetEnvironmentVariable("COREENGINE_RELEASED_TOOL");
 
-    public Parts Parts => Parts.Group | Parts.Named;
+    /// <remarks>Releases up to 0.6.0 acknowledge one copy, so they cannot keep the promise of a Document.</remarks>
+    public Parts Parts => Parts.Group | Parts.Named | (ReleasedTool is null ? Parts.Document : 0);
 
     public int RunningJobs => 0;
 
@@ -90,8 +91,12 @@ internal sealed class ServerDeployment : IDeployment
     public async Task BackUpAsync(int id, string file) =>
         (await AdminCalls.RunToolAsync("backup", file, "--connect", $"{Servers[id].Client}")).RequireSuccess();
 
-    public async Task<bool> WriteAsync(int id, Parts part, int number, CancellationToken token) =>
-        (await CallAsync(id, part == Parts.Group ? "SET" : "C.WRITE", $"{number}", "1").WaitAsync(token)).IsDone;
+    public async Task<bool> WriteAsync(int id, Parts part, int number, CancellationToken token)
+    {
+        (bool isDone, string reply) =
+            await CallAsync(id, part == Parts.Group ? "SET" : "C.WRITE", $"{number}", "1").WaitAsync(token);
+        return isDone || (part == Parts.Named && reply.StartsWith("LOCALONLY ", StringComparison.Ordinal));
+    }
 
     public async Task<IEnumerable<int>> ReadAsync(int id, Parts part, int[] numbers, CancellationToken token)
     {

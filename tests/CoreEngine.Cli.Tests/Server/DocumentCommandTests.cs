@@ -37,6 +37,7 @@ public sealed class DocumentCommandTests
             ("C.READ motto", "nil"),
             ("C.WRITE motto onward", "+OK"),
             ("C.READ motto", "onward"),
+            ("C.COPIES", "+OK"),
             ("C.KEYS", "[ada cart motto visits]"),
             ("C.DEL cart", ":1"),
             ("C.DEL cart", ":0"),

@@ -22,8 +22,6 @@ internal static class AkkaRows
         Assign,
         Add,
         SerialIncrement,
-        CopiedIncrement,
-        CopiedSerialIncrement,
     }
 
     internal static async Task RunAsync(Report report, string directory)
@@ -38,19 +36,13 @@ internal static class AkkaRows
         Print($"Contains, set of {SetSize:N0}", Row.Contains, atLeast: 1);
         Print($"Count, set of {SetSize:N0}", Row.Count, atLeast: 1);
 
-        report.Heading($"Writes, {InFlight:N0} in flight: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
+        report.Heading($"Writes, {InFlight:N0} in flight: copies: 1 on disk, Akka in memory", "CoreEngine", "Akka.NET");
         Print("Increment", Row.Increment, atLeast: null);
         Print("Register", Row.Assign, atLeast: null);
         Print($"Add, set of {SetSize:N0}", Row.Add, atLeast: null);
 
-        report.Heading("Writes, one at a time: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
+        report.Heading("Writes, one at a time: copies: 1 on disk, Akka in memory", "CoreEngine", "Akka.NET");
         Print("Increment", Row.SerialIncrement, atLeast: null);
-
-        report.Heading("Durable increments, CoreEngine only", "on one disk", "on two disks");
-        report.Figures(
-            "One at a time", ours[Row.SerialIncrement].PerSecond, ours[Row.CopiedSerialIncrement].PerSecond, "per s");
-        report.Figures(
-            $"{InFlight:N0} in flight", ours[Row.Increment].PerSecond, ours[Row.CopiedIncrement].PerSecond, "per s");
 
         void Print(string name, Row row, double? atLeast)
         {
@@ -76,12 +68,10 @@ internal static class AkkaRows
             [Row.Contains] = await Cost.OfAsync(
                 1, i => set.ContainsAsync(elements[i % SetSize]), static read => read.Value),
             [Row.Count] = await Cost.OfAsync(1, _ => set.CountAsync(), static read => read.Value == SetSize),
-            [Row.SerialIncrement] = await WriteAsync(1, _ => counter.AddAsync(1)),
-            [Row.Increment] = await WriteAsync(InFlight, _ => counter.AddAsync(1)),
-            [Row.CopiedSerialIncrement] = await WriteAsync(1, _ => counter.AddAsync(1, copies: 2)),
-            [Row.CopiedIncrement] = await WriteAsync(InFlight, _ => counter.AddAsync(1, copies: 2)),
-            [Row.Assign] = await WriteAsync(InFlight, i => register.SetAsync(elements[i % SetSize])),
-            [Row.Add] = await WriteAsync(InFlight, i => set.AddAsync(elements[i % SetSize])),
+            [Row.SerialIncrement] = await WriteAsync(1, _ => counter.AddAsync(1, copies: 1)),
+            [Row.Increment] = await WriteAsync(InFlight, _ => counter.AddAsync(1, copies: 1)),
+            [Row.Assign] = await WriteAsync(InFlight, i => register.SetAsync(elements[i % SetSize], copies: 1)),
+            [Row.Add] = await WriteAsync(InFlight, i => set.AddAsync(elements[i % SetSize], copies: 1)),
         };
 
         async Task<Cost> WriteAsync(int inFlight, Func<long, ValueTask<DocumentReceipt>> write)

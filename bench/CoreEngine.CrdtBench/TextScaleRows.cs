@@ -44,11 +44,11 @@ internal static class TextScaleRows
     private static async Task DurableRowsAsync(Report report, string directory)
     {
         await using Replicas replicas = await Replicas.OpenAsync(directory, 3);
-        report.Heading("Durable text edits, one editor, three replicas", "copies: 1", "copies: 2");
+        report.Heading("Durable text edits, one editor, three replicas", "copies: 1", "default");
         foreach (int keys in new[] { 1, 100 })
         {
             double local = await RateAsync(replicas, keys, 1);
-            report.Figures($"{keys} per awaited flush", local, await RateAsync(replicas, keys, 2), "edits/s");
+            report.Figures($"{keys} per awaited flush", local, await RateAsync(replicas, keys, null), "edits/s");
         }
     }
 
@@ -229,7 +229,7 @@ internal static class TextScaleRows
         }
     }
 
-    private static async Task<double> RateAsync(Replicas replicas, int keys, int copies)
+    private static async Task<double> RateAsync(Replicas replicas, int keys, int? copies)
     {
         TextEditor editor = (await replicas.Document.Text($"{keys} {copies}").OpenAsync()).Value!;
         var random = new Random(1);

@@ -89,6 +89,17 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         return result;
     }
 
+    /// <summary>Waits until this replica has every acknowledged change. It succeeds without them if too few peers are
+    /// reachable or reply, and is refused with Behind if they reply but their changes do not arrive in time.</summary>
+    internal ValueTask<WaitResult> CatchUpAsync(CancellationToken cancellationToken)
+    {
+        var pooled = PooledWait.Rent();
+        ValueTask<WaitResult> result = pooled.AwaitAsync(cancellationToken);
+        pooled.Wait.ReadersMin = Quorum.CountReaders();
+        _ = ForState(pooled.Wait, DocumentRead.Quorum(pooled.Wait.ReadersMin));
+        return result;
+    }
+
     /// <summary>Completes the waits that are satisfied or timed out, and polls peers for the others.</summary>
     internal void Poll(long nowNs)
     {
@@ -104,7 +115,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         {
             Wait wait = _waits[i];
             int age = AgeOf(wait);
-            bool isReached = age == 0 && IsReached(wait);
+            bool isReached = age == 0 && (IsReached(wait) || (wait.ReadersMin > 0 && !PromptReaders(wait, nowNs)));
             if (isReached || age > 0 || nowNs >= wait.DeadlineNs)
             {
                 End(wait, isReached ? default : new(age == 0 ? RefusalCode.Behind : RefusalCode.AnotherHistory));
@@ -296,6 +307,15 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         return isEnough || isDue || isHopeless;
     }
 
+    /// <summary>Gets peers to answer a wait for catching up. Returns false if too few of them will.</summary>
+    private bool PromptReaders(Wait wait, long nowNs)
+    {
+        Quorum.FollowMembers();
+        DeadlineNs = long.Min(DeadlineNs, Quorum.Prompt(1, BeginningOf(wait)));
+        return BitOperations.PopCount(Quorum.FindAvailable()) >= wait.ReadersMin
+            && (wait.Missing <= 0 || nowNs < wait.DeadlineNs);
+    }
+
     private long BeginningOf(Wait wait) => wait.DeadlineNs - document.Loop.Shard.ProposalTimeoutNs;
 
     /// <param name="isInTurn">The caller resumes with the turn's others, so that their next changes share a write.
@@ -397,6 +417,9 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         /// <summary>The replies that a quorum read still needs.</summary>
         internal int Missing { get; set; }
 
+        /// <summary>If not 0, the read goes on with the local state once fewer replicas are reachable.</summary>
+        internal int ReadersMin { get; set; }
+
         /// <summary>The first request sent after the wait began. Earlier replies do not count.</summary>
         internal ulong Round { get; set; }
 
@@ -421,7 +444,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
         internal void Reset()
         {
-            (Token, Copies, Kind, Holders, Missing, Refusal) = (default, 0, default, 1, 0, default);
+            (Token, Copies, Kind, Holders, Missing, ReadersMin, Refusal) = (default, 0, default, 1, 0, 0, default);
             Wanted.Clear();
             Replied.Clear();
         }

@@ -118,6 +118,15 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
     private async ValueTask<DocumentReceipt> ImportAsync(ClientDelta delta, int copies)
     {
+        // Another replica may have imported these changes. A second import would undo the removals made since.
+        WaitResult caughtUp = copies > 1 && delta.Changes.Count > 0
+            ? await document.Replication.Waits.CatchUpAsync(cancellationToken).ConfigureAwait(false)
+            : default;
+        if (caughtUp.Refusal.Code != RefusalCode.None)
+        {
+            return Refused(caughtUp.Refusal);
+        }
+
         (Refusal refusal, List<ClientChange> changes) = await PrepareAsync(delta).ConfigureAwait(false);
         if (refusal.Code != RefusalCode.None)
         {

@@ -92,7 +92,7 @@ public sealed class DocumentHistoryTests
 
         notes = await ReplaceAsync(cluster, backup);
         Assert.Equal(1, (await FetchAsync(_alice, notes)).AffectedChanges);
-        Assert.Equal(1, LocalDocument.Load(_alice.Save()).PendingChanges);
+        Assert.Equal((1, 2), (_alice.PendingChanges, LocalDocument.Load(_alice.Save()).PendingChanges));
         Assert.NotEmpty(editor.Pull());
         Assert.Null(editor.Text.OffsetOf(lost));
         Type("five ");

@@ -141,6 +141,8 @@ public sealed partial class ShardedStore
 
     /// <summary>Returns a view of the whole store at one timestamp. It can be read until its versions are collected,
     /// normally for 30 seconds.</summary>
+    /// <remarks>A view of now includes every commit that was acknowledged before the call. It asks all groups for their
+    /// clocks, and its reads are refused if one does not answer.</remarks>
     /// <param name="timestamp">The timestamp of a result or of another snapshot, or null for now.</param>
     /// <exception cref="ArgumentOutOfRangeException">The number is not a timestamp.</exception>
     public StoreSnapshot OpenSnapshot(ulong? timestamp = null) => _client.OpenSnapshot(timestamp);

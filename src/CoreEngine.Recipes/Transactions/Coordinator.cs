@@ -88,6 +88,7 @@ internal sealed class Coordinator
         uint? committedIn = null;
         try
         {
+            await _client.Probes.Held.WaitAsync(_call.Cancellation).ConfigureAwait(false);
             TransactionResult result = await CommitAsync(first).ConfigureAwait(false);
             committedIn = result.Certificate?.Decision.Group;
             return result;

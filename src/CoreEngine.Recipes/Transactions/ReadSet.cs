@@ -30,6 +30,8 @@ internal sealed class ReadSet(StoreClient client)
 
     internal int Count => _reads.Count;
 
+    internal bool IsFixed => _isFixed;
+
     /// <summary>A timestamp at which all reads hold, or 0 without reads.</summary>
     internal ulong Timestamp => Count == 0 ? 0 : _to;
 

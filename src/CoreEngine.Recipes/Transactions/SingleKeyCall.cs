@@ -35,7 +35,7 @@ internal sealed class SingleKeyCall
         StoreClient client, StoreKey key, bool hasValue, ReadOnlySpan<byte> value, CancellationToken cancellationToken)
     {
         TransactionId id = client.NewId(key);
-        if (client.CommitWait is not null || client.Contended.Contains(key))
+        if (client.CommitWait is not null || client.Contended.Contains(key) || !client.Probes.Held.IsCompleted)
         {
             var write = new KeyWrite(key, hasValue ? value.ToArray() : null);
             return client.WriteAsync(client.NewCall(cancellationToken), id, write, first: null);

@@ -27,6 +27,7 @@ internal sealed class StoreClient
         Clock = new ClientClock(router.Time);
         Contended = new ContendedKeys(router.Time);
         Resolver = new LockResolver(router, Clock, timeout);
+        Probes = new ClockProbes(this);
     }
 
     internal IStoreRouter Router => _router;
@@ -36,6 +37,8 @@ internal sealed class StoreClient
     internal ClientClock Clock { get; }
 
     internal LockResolver Resolver { get; }
+
+    internal ClockProbes Probes { get; }
 
     internal ContendedKeys Contended { get; }
 
@@ -70,6 +73,13 @@ internal sealed class StoreClient
             {
                 transaction.IsReadOnly = true;
                 values = await transaction.GetManyAsync(all, cancellationToken).ConfigureAwait(false);
+                if (transaction.IsFixed)
+                {
+                    // It has gone back in time, perhaps past a commit in a group whose clock is ahead. Each key was
+                    // first read at its group's clock, so the highest of those clocks includes all earlier commits.
+                    StoreSnapshot latest = OpenSnapshot(Clock.Groups);
+                    values = await latest.GetManyAsync(all, cancellationToken).ConfigureAwait(false);
+                }
             },
             null,
             cancellationToken).ConfigureAwait(false);
@@ -203,8 +213,11 @@ internal sealed class StoreClient
         }
     }
 
-    internal StoreSnapshot OpenSnapshot(ulong? timestamp = null) =>
-        new(this, SnapshotTimestamp(timestamp), null, isOfNow: timestamp is null);
+    internal StoreSnapshot OpenSnapshot(ulong? timestamp = null)
+    {
+        CommitWait? wait = timestamp is null ? TrustedWait() : null;
+        return new(this, KnownTime(timestamp, wait) is { } it ? Task.FromResult(it) : Probes.StartAsync(), null, wait);
+    }
 
     /// <exception cref="StoreException">A group refused the pin.</exception>
     internal async ValueTask<StoreSnapshot> PinSnapshotAsync(
@@ -212,12 +225,16 @@ internal sealed class StoreClient
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.FromMilliseconds(1));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(duration, StoreLimits.PinDurationMax);
+        StoreCall call = NewCall(cancellationToken);
+        CommitWait? wait = timestamp is null ? TrustedWait() : null;
+        SnapshotTime time =
+            KnownTime(timestamp, wait) ?? await Probes.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        Refusals.ThrowIf(time.Refusal);
         var unpin = new StoreRequest(StoreOperation.Pin)
         {
             Owner = new LockOwner(NewId(default).Value, 0),
-            Timestamp = SnapshotTimestamp(timestamp),
+            Timestamp = time.Timestamp,
         };
-        StoreCall call = NewCall(cancellationToken);
         try
         {
             if (await call.BroadcastAsync(unpin with { Limit = (int)duration.TotalMilliseconds }).ConfigureAwait(false)
@@ -233,7 +250,7 @@ internal sealed class StoreClient
             throw;
         }
 
-        return new StoreSnapshot(this, unpin.Timestamp, unpin, isOfNow: timestamp is null);
+        return new StoreSnapshot(this, Task.FromResult(time), unpin, wait);
     }
 
     /// <summary>Asks all groups at once, so that one that is down does not leave the pin in the others.</summary>
@@ -283,10 +300,15 @@ internal sealed class StoreClient
         }
     }
 
-    private ulong SnapshotTimestamp(ulong? timestamp)
+    /// <summary>The commit wait, unless a clock is known to be beyond its bound.</summary>
+    private CommitWait? TrustedWait() =>
+        CommitWait is { } wait && !wait.IsBeyondBound(Clock.Groups) && !wait.IsDisproved() ? wait : null;
+
+    /// <summary>If commits are waited out, this replica's clock has passed all that were acknowledged.</summary>
+    private SnapshotTime? KnownTime(ulong? timestamp, CommitWait? wait)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(timestamp ?? 0, HybridTime.CommandMax, nameof(timestamp));
-        return timestamp ?? Clock.Now;
+        return timestamp is null && wait is null ? null : new SnapshotTime(timestamp ?? Clock.Now);
     }
 
     /// <summary>Commits a plain write as a transaction, after its first attempt if there was one.</summary>

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model.Guarantees;
 using CoreEngine.Recipes.Storage;
 
@@ -15,19 +16,14 @@ namespace CoreEngine.Recipes.Transactions;
 public sealed class StoreSnapshot : IAsyncDisposable
 {
     private readonly StoreClient _client;
+    private readonly Task<SnapshotTime> _time;
     private StoreRequest? _unpin;
 
     /// <summary>Null unless the snapshot is externally consistent.</summary>
     private volatile CommitWait? _wait;
 
-    internal StoreSnapshot(StoreClient client, ulong timestamp, StoreRequest? unpin, bool isOfNow)
-    {
-        (_client, Timestamp, _unpin) = (client, timestamp, unpin);
-        if (isOfNow && client.CommitWait is { } wait && !wait.IsBeyondBound(client.Clock.Groups) && !wait.IsDisproved())
-        {
-            _wait = wait;
-        }
-    }
+    internal StoreSnapshot(StoreClient client, Task<SnapshotTime> time, StoreRequest? unpin, CommitWait? wait) =>
+        (_client, _time, _unpin, _wait) = (client, time, unpin, wait);
 
     /// <summary>What the reads so far guarantee. With <see cref="Sharding.ShardedStoreOptions.ExternalConsistency"/>,
     /// a snapshot of now has real-time order, and loses it when it meets a clock beyond the declared bound.</summary>
@@ -35,7 +31,10 @@ public sealed class StoreSnapshot : IAsyncDisposable
         _wait is null ? StoreGuarantees.AtTimestamp(Scope.Global, Visibility.Serializable) : StoreGuarantees.External;
 
     /// <summary>The snapshot has exactly the transactions that commit at or before this timestamp.</summary>
-    public ulong Timestamp { get; }
+    /// <remarks>Before the first read of a snapshot from <see cref="ShardedStore.OpenSnapshot"/>, this blocks until the
+    /// groups have reported their clocks.</remarks>
+    /// <exception cref="StoreException">A group did not report its clock.</exception>
+    public ulong Timestamp => TimestampOf(_time.IsCompleted ? _time.Result : Ambient.Block(_time));
 
     /// <summary>Reads a key.</summary>
     /// <returns>The value, or null if there is none.</returns>
@@ -51,8 +50,9 @@ public sealed class StoreSnapshot : IAsyncDisposable
         IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default)
     {
         StoreKey[] all = MultiKeyReads.Copy(keys);
+        ulong timestamp = TimestampOf(await _time.WaitAsync(cancellationToken).ConfigureAwait(false));
         Dictionary<StoreKey, byte[]> found = await _client
-            .ReadManyAsync(all, Timestamp, (call, _, page) => AcceptAsync(call, page), cancellationToken)
+            .ReadManyAsync(all, timestamp, (call, _, page) => AcceptAsync(call, page), cancellationToken)
             .ConfigureAwait(false);
         return [.. all.Select(key => found.GetValueOrDefault(key))];
     }
@@ -92,10 +92,17 @@ public sealed class StoreSnapshot : IAsyncDisposable
         }
     }
 
+    private static ulong TimestampOf(SnapshotTime time)
+    {
+        Refusals.ThrowIf(time.Refusal);
+        return time.Timestamp;
+    }
+
     private async ValueTask<ReadPage> ReadAsync(KeyRange range, int limit, CancellationToken cancellationToken)
     {
         StoreCall call = _client.NewCall(cancellationToken);
-        ReadPage page = await _client.ReadAsync(call, range, Timestamp, limit).ConfigureAwait(false);
+        ulong timestamp = TimestampOf(await _time.WaitAsync(cancellationToken).ConfigureAwait(false));
+        ReadPage page = await _client.ReadAsync(call, range, timestamp, limit).ConfigureAwait(false);
         return await AcceptAsync(call, page).ConfigureAwait(false);
     }
 

@@ -62,6 +62,9 @@ public sealed class Transaction
     /// <summary>It will not write, so its reads need not fit in a log entry.</summary>
     internal bool IsReadOnly { get; set; }
 
+    /// <summary>Its reads are from before a change to one of them.</summary>
+    internal bool IsFixed => _reads.IsFixed;
+
     /// <summary>Reads a key, taking this transaction's writes into account.</summary>
     /// <returns>The value, which belongs to the caller, or null if there is none.</returns>
     /// <exception cref="StoreException">The read was refused.</exception>

@@ -19,9 +19,9 @@ public sealed class CommitWaitTests
     private static readonly TimeSpan Bound = TimeSpan.FromMilliseconds(40);
 
     [Fact]
-    public void A_snapshot_misses_an_acknowledged_commit_only_without_the_wait()
+    public void A_snapshot_misses_no_acknowledged_commit_with_or_without_the_wait()
     {
-        Assert.InRange(Enumerable.Range(0, 4).Sum(static seed => CountMisses(seed, null)), 10, int.MaxValue);
+        Assert.Equal(0, Enumerable.Range(0, 4).Sum(static seed => CountMisses(seed, null)));
         Assert.Equal(0, Enumerable.Range(0, 4).Sum(static seed => CountMisses(seed, Bound)));
     }
 

@@ -82,14 +82,11 @@ public sealed class IsolationScenarioTests
         Assert.Equal(BalancesAfter(0), await BalancesAsync(snapshot));
         Assert.Equal(BalancesAfter(1), await BalancesAsync(slow.Store.OpenSnapshot()));
 
-        // A snapshot can miss another client's commit for as long as the clocks differ; a transaction does not.
         AssertCommitted(await fast.Store.RunAsync(TransferAsync));
-        Assert.Equal(BalancesAfter(1), await BalancesAsync(slow.Store.OpenSnapshot()));
+        Assert.Equal(BalancesAfter(2), await BalancesAsync(slow.Store.OpenSnapshot()));
         FakeUser third = await bank.NewUserAsync();
         third.Process.Clock.Offset = slow.Process.Clock.Offset;
         Assert.Equal(120, Number(await third.Store.Begin().GetAsync("k")));
-        await bank.Cluster.DelayAsync(500);
-        Assert.Equal(BalancesAfter(2), await BalancesAsync(slow.Store.OpenSnapshot()));
     });
 
     [Fact]

@@ -51,6 +51,9 @@ internal interface IProtocolCore
     /// <summary>The votes that elected this replica; default unless it leads a Raft group.</summary>
     AuthorityCertificate Authority => default;
 
+    /// <summary>See <see cref="Raft.Succession.OverlapNs"/>; null unless it is a confirmed Raft leader.</summary>
+    long? OverlapNs => null;
+
     /// <summary>Figures for diagnosing a group that makes no progress.</summary>
     CoreProgress Progress { get; }
 

@@ -8,6 +8,8 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Releases;
@@ -108,6 +110,11 @@ public sealed partial class Group
     /// falls.</summary>
     public int FeatureLevel => _runtime.Configuration.Level;
 
+    /// <summary>The history of the oldest state that this replica has loaded since it opened the group. It is below
+    /// <see cref="History"/> if the replica has carried state through a restore or a forced recovery since.</summary>
+    public ulong OldestHistory =>
+        _runtime.Context.OldestTerm is not 0 and var term ? HistoryTerms.IdOf(term) : History;
+
     /// <summary>Waits until this replica knows a leader, and returns its replica ID.</summary>
     /// <exception cref="InvalidOperationException">The group is closing or has stopped, or this replica was removed.
     /// </exception>
@@ -117,6 +124,8 @@ public sealed partial class Group
             .Values.Leader;
 
     /// <summary>Waits until this replica leads and has applied everything that earlier leaders committed.</summary>
+    /// <remarks>If an earlier leader may be cut off, it also waits until that one must have cancelled its
+    /// <see cref="Leadership.Lost"/>, which takes 1.2 seconds with the default election timeouts.</remarks>
     /// <inheritdoc cref="WaitForLeaderAsync" path="/exception[1]"/>
     /// <exception cref="NotSupportedException">This is a HotStuff group.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -129,10 +138,21 @@ public sealed partial class Group
                 + "Assign exclusive work with a replicated command instead.");
         }
 
-        GroupEvents.State leading = await WaitForAsync(
-            static state => state.Leadership is { Lost.IsCancellationRequested: false }, cancellationToken)
-            .ConfigureAwait(false);
-        return leading.Leadership!;
+        while (true)
+        {
+            GroupEvents.State leading = await WaitForAsync(
+                static state => state.Leadership is { Lost.IsCancellationRequested: false }, cancellationToken)
+                .ConfigureAwait(false);
+            long leftNs = leading.Values.ExclusiveAtNs - MonotonicClock.Now();
+            if (leftNs <= 0)
+            {
+                return leading.Leadership!;
+            }
+
+            TimeSpan left = TimeSpan.FromMilliseconds((leftNs / 1_000_000) + 1);
+            await leading.Replaced.Task.WaitAsync(left, Ambient.Time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     /// <summary>Yields <see cref="Members"/> now and after each change, until the group closes or faults. A slow

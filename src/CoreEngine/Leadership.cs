@@ -17,8 +17,9 @@ public sealed class Leadership
     /// system, which must reject tokens below the largest that it has seen.</summary>
     public ulong FencingToken => Certificate.Term;
 
-    /// <summary>Cancelled when this replica steps down, or the group faults or begins to close.</summary>
-    /// <remarks>A paused or partitioned replica notices late, so only <see cref="FencingToken"/> excludes two writers.
+    /// <summary>Cancelled when this replica steps down or loses contact with a quorum, or the group faults or begins to
+    /// close. That is before the next leader's period begins.</summary>
+    /// <remarks>A paused replica notices late, so only <see cref="FencingToken"/> excludes two writers.
     /// Callbacks run on the thread pool, and their exceptions are logged.</remarks>
     public CancellationToken Lost { get; }
 }

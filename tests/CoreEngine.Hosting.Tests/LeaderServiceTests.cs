@@ -1,8 +1,10 @@
 using System;
 using System.Collections.Concurrent;
 using System.Linq;
+using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Xunit;
@@ -47,6 +49,54 @@ public sealed class LeaderServiceTests
         await UntilAsync(() => runs.Last().Replica == leader);
         IHostApplicationLifetime host = cluster[(int)leader].GetRequiredService<IHostApplicationLifetime>();
         Assert.False(host.ApplicationStopping.IsCancellationRequested);
+    }
+
+    /// <summary>An idle leader notices a partition later than one that has just been elected.</summary>
+    [SimulatedTheory]
+    [InlineData(100)]
+    [InlineData(20_000)]
+    public async Task A_job_starts_only_after_that_of_a_leader_that_is_cut_off_was_cancelled(int idleMs)
+    {
+        var spans = new ConcurrentQueue<Span>();
+        await using var cluster = new HostCluster(3, it => it.AddLeaderService<Timed>().Services.AddSingleton(spans));
+        await cluster.StartAllAsync();
+        await UntilAsync(() => !spans.IsEmpty);
+        for (int round = 0; round < 4; round++)
+        {
+            await Ambient.Delay(idleMs);
+            Span old = spans.Last();
+            var address = (IPEndPoint)cluster.PeerOf(old.Replica).EndPoint;
+            VirtualNetwork.Machine machine = VirtualEnvironment.Current.Network.MachineAt(address);
+            machine.Partition = 1;
+            await UntilAsync(() => spans.Last() != old);
+            Assert.True(old.End < spans.Last().Start, $"{old.End:O} is not before {spans.Last().Start:O}");
+            machine.Partition = 0;
+            await cluster.StartAllAsync();
+        }
+    }
+
+    [SimulatedTheory]
+    [InlineData(1, false)]
+    [InlineData(3, false)]
+    [InlineData(5, true)]
+    public async Task A_job_starts_at_once_in_a_new_cluster_and_after_a_handover(int size, bool isOneDown)
+    {
+        var spans = new ConcurrentQueue<Span>();
+        await using var cluster = new HostCluster(
+            size, it => it.AddGroup<Tally>("a").AddLeaderService<Timed>("a").Services.AddSingleton(spans));
+        cluster.Settings["CloseTimeout"] = null;
+        await Task.WhenAll(Enumerable.Range(1, size).Select(cluster.StartAsync));
+        _ = await cluster.Group<Tally>().Group.WaitForLeaderAsync();
+        await Ambient.Delay(200);
+        Span first = Assert.Single(spans);
+        await (isOneDown ? cluster.StopAsync((first.Replica % size) + 1) : Task.CompletedTask);
+        await Ambient.Delay(2000);
+
+        await cluster.StopAsync(first.Replica);
+        await (size == 1 ? cluster.StartAsync(1) : Task.CompletedTask);
+        await Ambient.Delay(200);
+        Assert.Equal(2, spans.Count);
+        Assert.True(first.End <= spans.Last().Start);
     }
 
     [SimulatedFact]
@@ -113,6 +163,26 @@ public sealed class LeaderServiceTests
         {
             runs.Enqueue(new(engine.Replica, leadership.FencingToken));
             return runs.Count == 1 ? release.Task : Task.CompletedTask;
+        }
+    }
+
+    internal sealed class Span(int replica)
+    {
+        internal int Replica => replica;
+
+        internal DateTimeOffset Start { get; } = Ambient.UtcNow;
+
+        internal DateTimeOffset? End { get; set; }
+    }
+
+    internal sealed class Timed(Engine engine, ConcurrentQueue<Span> spans) : ILeaderService
+    {
+        public async Task RunAsync(Leadership leadership, CancellationToken cancellationToken)
+        {
+            var span = new Span((int)engine.Replica);
+            spans.Enqueue(span);
+            await Task.Delay(-1, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            span.End = Ambient.UtcNow;
         }
     }
 

@@ -190,6 +190,8 @@ internal static class Election
             return ReceiveResult.Accepted;
         }
 
+        // Also after the election: a leader that hands over and stops may send nothing else.
+        state.Peers[member].VoteTerm = ulong.Max(state.Peers[member].VoteTerm, message.Header.Term);
         if (message.Header.Term < state.Term || state.Role != Role.Candidate)
         {
             return ReceiveResult.Stale;

@@ -306,6 +306,7 @@ internal static class LeaderTransfer
     internal static void OnLeaderKnown(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Leader != 0);
+        Succession.OnLeaderKnown(state);
         TransferState transfer = state.Transfer;
         if (!transfer.IsOpen || state.Term <= transfer.Term)
         {

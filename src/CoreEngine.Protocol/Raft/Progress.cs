@@ -117,6 +117,9 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     internal bool HasStalled;
     internal bool HasFailedTrial;
 
+    /// <summary>The last term in which it answered this replica's request for a vote, or 0.</summary>
+    internal ulong VoteTerm;
+
     /// <summary>The member's node is not known to be alive, so the group may quiesce without it.</summary>
     internal bool IsNodeSilent;
 

@@ -32,6 +32,9 @@ internal sealed class RaftCore : IRaftCore
     /// <inheritdoc/>
     public AuthorityCertificate Authority => _state.Authority;
 
+    /// <inheritdoc/>
+    public long? OverlapNs => Succession.IsConfirmed(_state) ? Succession.OverlapNs(_state) : null;
+
     /// <summary>For tests and the simulator's checkers.</summary>
     internal RaftState State => _state;
 

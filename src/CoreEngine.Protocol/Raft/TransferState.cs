@@ -3,7 +3,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>A leadership transfer in progress. A replica has at most one.</summary>
 internal sealed class TransferState
 {
-    /// <summary>Whether a transfer is in progress. Otherwise only the last four fields are meaningful.</summary>
+    /// <summary>Whether a transfer is in progress. Otherwise only the last seven fields are meaningful.</summary>
     internal bool IsOpen;
 
     /// <summary>The local caller's transfer ID; 0 if another replica or the leader itself started it.</summary>
@@ -57,6 +57,11 @@ internal sealed class TransferState
 
     /// <summary>The last term in which this replica campaigned because of TimeoutNow, or 0.</summary>
     internal ulong CampaignTerm;
+
+    /// <summary>The last leader that this replica followed, or 0; its term; and when it was first heard.</summary>
+    internal uint Predecessor;
+    internal ulong PredecessorTerm;
+    internal long PredecessorSinceNs;
 
     internal void StartTimers(long nowNs)
     {

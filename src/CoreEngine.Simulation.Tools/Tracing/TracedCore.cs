@@ -43,6 +43,8 @@ internal sealed class TracedCore : IRaftCore
 
     public AuthorityCertificate Authority => _core.Authority;
 
+    public long? OverlapNs => _core.OverlapNs;
+
     public CoreProgress Progress => _core.Progress;
 
     public bool IsQuiescent => _core.IsQuiescent;

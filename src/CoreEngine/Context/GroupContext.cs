@@ -93,6 +93,10 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>The index of the last snapshot that came from another replica; 0 if the log shows none.</summary>
     internal ulong CopiedAt { get; set; }
 
+    /// <summary>Any thread. The term of the snapshot or first entry that the state began with; 0 while it has none.
+    /// </summary>
+    internal ulong OldestTerm { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>This start or an earlier one has discarded the log of this local group.</summary>
     internal bool WasDiscarded { get; set; }
 

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 
@@ -49,9 +50,11 @@ internal sealed class GroupEvents(GroupContext group)
     {
         CoreStatus status = group.View.Status;
         bool isEnding = group.IsStopped(out _);
-        ulong ledTerm = !isEnding && IsReadyLeader(status) ? status.Term : 0;
+        long? overlapNs = !isEnding && IsReadyLeader(status) ? group.Core.OverlapNs : null;
+        ulong ledTerm = overlapNs is null ? 0 : status.Term;
         var values = new Values(status.Leader, ledTerm, group.Configuration, status.IsRemoved, group.HasLeft, isEnding);
         State old = _state;
+        values = values with { ExclusiveAtNs = ExclusiveAtNs(old.Values, ledTerm, overlapNs ?? 0) };
         if (values != old.Values)
         {
             Leadership? leadership = ledTerm == old.Values.LedTerm ? old.Leadership : ReplaceLeadership(ledTerm);
@@ -72,6 +75,11 @@ internal sealed class GroupEvents(GroupContext group)
         && (_state.Values.LedTerm == status.Term
             || (group.Core.Authority.Term == status.Term && group.Frontiers.Applied >= group.Suffix.BaseIndex
                 && group.Suffix.TermAt(group.Frontiers.Applied) == status.Term));
+
+    private static long ExclusiveAtNs(in Values old, ulong term, long overlapNs) =>
+        term == 0 || overlapNs == 0 ? 0
+        : term == old.LedTerm ? old.ExclusiveAtNs
+        : MonotonicClock.Now() + overlapNs;
 
     private Leadership? ReplaceLeadership(ulong term)
     {
@@ -100,7 +108,11 @@ internal sealed class GroupEvents(GroupContext group)
     /// <param name="LedTerm">The term of <see cref="State.Leadership"/>, or 0.</param>
     /// <param name="Members">Null before the first update.</param>
     internal readonly record struct Values(
-        uint Leader, ulong LedTerm, Configuration? Members, bool IsRemoved, bool HasLeft, bool IsEnding);
+        uint Leader, ulong LedTerm, Configuration? Members, bool IsRemoved, bool HasLeft, bool IsEnding)
+    {
+        /// <summary>The monotonic time by which all earlier leaders have lost their leadership, or 0.</summary>
+        internal long ExclusiveAtNs { get; init; }
+    }
 
     internal sealed class State(Values values, Leadership? leadership)
     {

@@ -234,6 +234,11 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal void PublishEvents()
     {
+        if (Context.OldestTerm == 0 && Context.Suffix.LastIndex > 0)
+        {
+            Context.OldestTerm = Context.Suffix.TermAt(ulong.Max(Context.Suffix.BaseIndex, 1));
+        }
+
         Volatile.Read(ref _events)?.Update();
         Slots.Waiters?.Pulse();
     }

@@ -265,7 +265,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     {
         long timeoutNs = TimeoutOf(node);
         bool isReceived = _loop.Shard.Now - node.ContactNs < timeoutNs;
-        bool isEchoed = _loop.Shard.Now - node.EchoedNs < timeoutNs;
+
+        // This wakes an idle leader that is cut off. Its successor relies on the bound: see Succession.
+        bool isEchoed = _loop.Shard.Now - node.EchoedNs < long.Min(timeoutNs, 2 * _timeoutNs);
         PeerLiveness level = !isReceived ? PeerLiveness.Silent : isEchoed ? PeerLiveness.Alive : PeerLiveness.OneWay;
         if (level == node.Level && !hasRestarted)
         {

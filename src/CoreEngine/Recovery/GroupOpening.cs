@@ -125,6 +125,7 @@ internal static class GroupOpening
         };
         var group = new GroupRuntime(loop, setup, parts.CreateDriver, StagesOf) { CommitProof = parts.Frontiers.Proof };
         group.Context.CopiedAt = recovered.CopiedAt;
+        group.Context.OldestTerm = recovered.Snapshot?.Manifest.Term ?? 0;
         group.Context.WasDiscarded = recovered.Descriptor is { WasDiscarded: true };
         if (!group.Context.IsInternal)
         {

@@ -16,9 +16,11 @@ internal static class LockCommands
 
     private static readonly byte[] Prefix = [(byte)KeyValueOperation.Lock];
 
+    internal static GroupLockTransport TransportOf(Group group) => new(group, Prefix);
+
     /// <summary>Proposes nothing before a session exists, and none does before all members understand locks.</summary>
-    internal static Task ExpireSessionsAsync(Group group, CancellationToken stop) =>
-        new GroupLockTransport(group, Prefix).ExpireSessionsAsync(LeaseClock.Now, stop);
+    internal static Task ExpireSessionsAsync(ServerState server, CancellationToken stop) =>
+        server.Locks.ExpireSessionsAsync(LeaseClock.Now, stop);
 
     internal static async ValueTask AnswerAsync(RespReader reader, ServerState server, RespWriter replies)
     {
@@ -30,7 +32,7 @@ internal static class LockCommands
         }
 
         LockCommand command = parsed!.Value;
-        var transport = new GroupLockTransport(server.Group, Prefix);
+        GroupLockTransport transport = server.Locks;
         LockReply reply = isWait ? await WaitAsync(transport, command) : await transport.SendAsync(command, default);
         string word = reply.Status.ToString().ToUpperInvariant();
         switch (reply.Status)

@@ -59,7 +59,7 @@ internal sealed class RespServer : IAsyncDisposable
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
             ExpiryTicker.RunAsync(state, _stopTicking.Token),
-            LockCommands.ExpireSessionsAsync(state.Group, _stopTicking.Token));
+            LockCommands.ExpireSessionsAsync(state, _stopTicking.Token));
     }
 
     /// <summary>Where clients connect.</summary>

@@ -7,6 +7,7 @@ using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Histories;
 using CoreEngine.IO.Transport;
+using CoreEngine.Recipes.Locks;
 
 namespace CoreEngine.Cli.Server;
 
@@ -31,6 +32,8 @@ internal sealed class ServerState(
     internal ServedEngine Engine { get; } = engine;
 
     internal Group Group { get; } = group;
+
+    internal GroupLockTransport Locks { get; } = LockCommands.TransportOf(group);
 
     /// <summary>The free slots for change feeds.</summary>
     internal SemaphoreSlim Feeds { get; } = new(FeedDownload.ConcurrentMax);

@@ -20,6 +20,13 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
     /// <summary>Followers wait this much longer, so that usually only the leader proposes an expiry.</summary>
     private static readonly TimeSpan FollowerDelay = TimeSpan.FromMilliseconds(500);
 
+    private static readonly LockReply Paused = new(
+        LockStatus.Unknown,
+        Detail: "After a restore or a forced recovery, locks are not served until earlier holders' leases have ended. "
+            + "Retry.");
+
+    private readonly RecoveryPause _pause = new(group);
+
     /// <summary>Set by the first query. It is then read directly, because queries complete on the pool.</summary>
     private volatile LockTable? _table;
 
@@ -40,40 +47,22 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
             return Failed(default);
         }
 
-        var bytes = new ArrayBufferWriter<byte>();
-        bytes.Write(prefix.Span);
-        command.Write(bytes);
-        byte[] reply = new byte[LockReply.Bytes];
-
-        // Whatever the group's default: a grant or a renewal must survive the loss of the leader.
-        const Durability Level = Durability.QuorumDurable;
-        Receipt receipt;
-        if (!LockThread.IsCurrent)
-        {
-            receipt =
-                await group.ProposeAsync(bytes.WrittenSpan, Level, reply, cancellationToken).ConfigureAwait(false);
-        }
-        else if (group.TryPropose(bytes.WrittenSpan, Level, out ProposalTicket ticket, out Refusal refusal))
-        {
-            receipt = await PollAsync(ticket, reply, cancellationToken).ConfigureAwait(true);
-        }
-        else
-        {
-            return Failed(refusal);
-        }
-
-        return receipt.Outcome == Outcome.Committed && !receipt.IsReplyEvicted && receipt.ReplyLength == LockReply.Bytes
-            ? LockReply.Read(reply)
-            : Failed(receipt.Refusal);
+        // A history can also begin while the command waits for a leader.
+        TimeSpan lease = TimeSpan.FromMilliseconds(command.Operation == LockOperation.Open ? command.Argument : 0);
+        LockReply reply = _pause.IsOn(_table, lease)
+            ? Paused
+            : await ProposeAsync(command, cancellationToken).ConfigureAwait(LockThread.IsCurrent);
+        return _pause.IsOn(_table, lease) ? Paused : reply;
     }
 
     public async ValueTask<LockReply> WatchAsync(SessionKey session, ulong request, CancellationToken cancellationToken)
     {
         Refusal refusal =
             _table is null ? await FindTableAsync(cancellationToken).ConfigureAwait(LockThread.IsCurrent) : default;
-        return Peek(table => table.WatchAsync(session, request)) is { } watch
+        LockReply reply = Peek(table => table.WatchAsync(session, request)) is { } watch
             ? await LockThread.WaitAsync(watch, cancellationToken).ConfigureAwait(LockThread.IsCurrent)
             : Failed(refusal);
+        return !HasEnded && _pause.IsOn(_table, default) ? Paused : reply;
     }
 
     /// <summary>Proposes the expiry of sessions, and publishes metrics, until the group stops or the token fires. It is
@@ -109,7 +98,8 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
             failure with { Detail = failure.Detail ?? $"Cannot list the locks: {list.Point.Refusal}" });
     }
 
-    public LockReply TimedOut() => HasEnded ? Failed(default) : new(
+    public LockReply TimedOut() => HasEnded ? Failed(default)
+        : _pause.IsOn(_table, default) ? Paused with { Status = LockStatus.Unavailable } : new(
         LockStatus.Unavailable,
         Detail: $"Group '{group.Name}' did not answer in time: " + (group.ExplainProgress().Statement is [_, ..] cause
             ? cause
@@ -127,6 +117,35 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
         return cause is null
             ? new(LockStatus.Unknown)
             : new(LockStatus.Unavailable, Detail: $"Group '{group.Name}' cannot serve locks on this replica: {cause}");
+    }
+
+    private async ValueTask<LockReply> ProposeAsync(LockCommand command, CancellationToken cancellationToken)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        bytes.Write(prefix.Span);
+        command.Write(bytes);
+        byte[] reply = new byte[LockReply.Bytes];
+
+        // Whatever the group's default: a grant or a renewal must survive the loss of the leader.
+        const Durability Level = Durability.QuorumDurable;
+        Receipt receipt;
+        if (!LockThread.IsCurrent)
+        {
+            receipt =
+                await group.ProposeAsync(bytes.WrittenSpan, Level, reply, cancellationToken).ConfigureAwait(false);
+        }
+        else if (group.TryPropose(bytes.WrittenSpan, Level, out ProposalTicket ticket, out Refusal refusal))
+        {
+            receipt = await PollAsync(ticket, reply, cancellationToken).ConfigureAwait(true);
+        }
+        else
+        {
+            return Failed(refusal);
+        }
+
+        return receipt.Outcome == Outcome.Committed && !receipt.IsReplyEvicted && receipt.ReplyLength == LockReply.Bytes
+            ? LockReply.Read(reply)
+            : Failed(receipt.Refusal);
     }
 
     /// <summary>An awaited receipt would arrive through the pool.</summary>

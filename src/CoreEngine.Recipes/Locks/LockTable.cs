@@ -71,6 +71,12 @@ internal sealed class LockTable
     internal bool WasReleased(SessionKey key, ulong id) => _sessions.TryGetValue(key.Id, out SessionRecord? session)
         && session.Key == key && id <= session.HighestRequest && !session.Requests.ContainsKey(id);
 
+    internal int LongestLeaseMs()
+    {
+        using Lock.Scope scope = Gate.EnterScope();
+        return Sessions.Select(static session => session.LeaseMs).DefaultIfEmpty().Max();
+    }
+
     internal LockRequest[] List() =>
     [
         .. AllRequests().OrderBy(static request => request.Semaphore.Name, StringComparer.Ordinal)

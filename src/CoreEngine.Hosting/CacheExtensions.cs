@@ -70,7 +70,7 @@ public static class CacheExtensions
     }
 
     /// <summary>Adds output caching with a store that all instances share. Once <c>EvictByTagAsync</c> has returned, no
-    /// instance serves a response that was stored with that tag. Call <c>UseOutputCache</c> as usual.</summary>
+    /// instance serves a response with that tag from before it. Call <c>UseOutputCache</c> as usual.</summary>
     /// <param name="builder">The hosted engine.</param>
     /// <param name="name">The group's permanent name, equal on all replicas, which no other cache has had.</param>
     /// <param name="options">The settings, or null for the defaults with <see cref="OutputCacheOptions.SizeLimit"/>.
@@ -82,13 +82,15 @@ public static class CacheExtensions
         ArgumentNullException.ThrowIfNull(builder);
         Func<IServiceProvider, ServiceMonitor> monitor =
             AddStore(builder, name, options is null ? OfFramework : Checked(options));
-        builder.Services.AddOutputCache();
+        builder.Services.AddOutputCache().AddOptions<OutputCacheOptions>()
+            .Configure<IServiceProvider>((it, all) => it.AddBasePolicy(new SharedOutputCache.Policy(all, name)));
         builder.Shared.Add(new(ServiceKind.OutputCache, name));
-        builder.Add(name, all => all.Client()?.OutputCache(name, options ?? OfFramework(all), monitor(all))
+        builder.Add<IOutputCacheStore>(name, all => new SharedOutputCache(
+            all.Client()?.OutputCache(name, options ?? OfFramework(all), monitor(all))
             ?? new ReplicatedOutputCache(
                 all.GetRequiredKeyedService<HybridStore>(name),
                 new(all.GetRequiredService<Engine>(), all.GetRequiredKeyedService<Group>(name)),
-                monitor(all)));
+                monitor(all))));
         return builder;
 
         static CacheOptions OfFramework(IServiceProvider all) => new()

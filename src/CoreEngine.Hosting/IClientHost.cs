@@ -4,7 +4,6 @@ using CoreEngine.Hosting.DataProtection;
 using CoreEngine.Hosting.Farm;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Locks;
-using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace CoreEngine.Hosting;
@@ -23,7 +22,7 @@ internal interface IClientHost
 
     IHybridStore HybridStore(string name, CacheOptions options, ServiceMonitor monitor);
 
-    IOutputCacheStore OutputCache(string name, CacheOptions options, ServiceMonitor monitor);
+    IResponseStore OutputCache(string name, CacheOptions options, ServiceMonitor monitor);
 
     PartitionedRateLimiter<string> Limiter(string name, RateLimitOptions options, ServiceMonitor monitor);
 

@@ -16,7 +16,6 @@ using CoreEngine.IO;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Locks;
-using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -105,7 +104,7 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
     public IHybridStore HybridStore(string name, CacheOptions options, ServiceMonitor monitor) =>
         new RemoteHybridStore(CallerOf(ServiceKind.HybridCache, name, options), monitor);
 
-    public IOutputCacheStore OutputCache(string name, CacheOptions options, ServiceMonitor monitor) =>
+    public IResponseStore OutputCache(string name, CacheOptions options, ServiceMonitor monitor) =>
         new RemoteOutputCache(CallerOf(ServiceKind.OutputCache, name, options), monitor);
 
     public PartitionedRateLimiter<string> Limiter(string name, RateLimitOptions options, ServiceMonitor monitor) =>

@@ -1,56 +1,50 @@
 using System;
-using System.Collections.Concurrent;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
+using CoreEngine.Hosting.Caching;
 using CoreEngine.Hosting.Farm;
-using CoreEngine.Model;
-using Google.Protobuf;
-using Microsoft.AspNetCore.OutputCaching;
 using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 
 namespace CoreEngine.Clients.Calling;
 
 /// <summary>The output cache on a client. Only an eviction fails without a replica.</summary>
-internal sealed class RemoteOutputCache(CacheCaller cache, ServiceMonitor monitor) : IOutputCacheStore
+internal sealed class RemoteOutputCache(CacheCaller cache, ServiceMonitor monitor) : IResponseStore
 {
-    private const int MissesMax = 16_384;
+    private volatile HybridMiss? _reached;
 
-    /// <summary>By a key's hash, the earliest miss that no response has followed. The response takes it along, so it
-    /// cannot undo an eviction on its way.</summary>
-    private readonly ConcurrentDictionary<uint, Miss> _misses = new();
-    private int _missCount;
+    public HybridMiss? Reached => _reached;
 
-    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
+    public async ValueTask<HybridLookup> FindAsync(string key, CancellationToken token)
     {
-        ArgumentNullException.ThrowIfNull(key);
-        CacheRequest request = CacheCaller.RequestOf(Operation.Get, key);
-        CacheReply? reply = await cache.TryCallAsync(request, monitor, cancellationToken).ConfigureAwait(false);
+        CacheReply? reply = await GetAsync(CacheCaller.RequestOf(Operation.Get, key), token).ConfigureAwait(false);
         if (reply is null)
         {
             // The replica counts the lookups that reach it.
             monitor.Count("bypass");
         }
-        else if (reply.Miss is { } miss)
-        {
-            Remember(request.Key, miss);
-        }
 
-        return reply is { IsFound: true } ? reply.Value.ToByteArray() : null;
+        HybridItem? item = reply is { IsFound: true } ? new(reply.Value.Memory, isNull: false) : null;
+        return new(item is not null || reply?.Miss is not null, item, reply?.Miss?.ToMiss());
+    }
+
+    /// <remarks>A replica of 0.6.0 takes it for a lookup, and reports the last eviction of any tag.</remarks>
+    public async ValueTask<HybridMiss?> CheckAsync(string[] tags, CancellationToken token)
+    {
+        CacheRequest request = CacheCaller.RequestOf(Operation.Get, "");
+        request.Tags.AddRange(tags.Select(Bytes.OfText));
+        request.Since = new();
+        return (await GetAsync(request, token).ConfigureAwait(false))?.Miss?.ToMiss();
     }
 
     public ValueTask SetAsync(
-        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
+        string key, byte[] value, string[] tags, TimeSpan validFor, HybridMiss? since, CancellationToken token)
     {
-        ArgumentNullException.ThrowIfNull(key);
-        ArgumentNullException.ThrowIfNull(value);
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(validFor, TimeSpan.Zero);
         CacheRequest request = CacheCaller.RequestOf(Operation.Set, key);
-        request.Tags.AddRange((tags ?? []).Select(
-            tag => Bytes.OfText(tag ?? throw new ArgumentException("A tag is null.", nameof(tags)))));
+        request.Tags.AddRange(tags.Select(Bytes.OfText));
         request.RelativeMs = (long)Math.Ceiling(validFor.TotalMilliseconds);
-        request.Since = _misses.TryRemove(Crc32C.Compute(request.Key.Span), out Miss? miss) ? miss : null;
+        request.Since = since?.ToMessage();
         if (!CacheCaller.Fits(value.Length, cache.Options, monitor))
         {
             return default;
@@ -60,18 +54,13 @@ internal sealed class RemoteOutputCache(CacheCaller cache, ServiceMonitor monito
         return new(cache.FillAsync(request, monitor));
     }
 
-    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(tag);
-        return new(cache.CallAsync(CacheCaller.RequestOf(Operation.RemoveTag, tag), cancellationToken));
-    }
+    public ValueTask EvictByTagAsync(string tag, CancellationToken token) =>
+        new(cache.CallAsync(CacheCaller.RequestOf(Operation.RemoveTag, tag), token));
 
-    /// <summary>Responses that cannot be cached leave their misses behind.</summary>
-    private void Remember(ByteString key, Miss miss)
+    private async Task<CacheReply?> GetAsync(CacheRequest request, CancellationToken token)
     {
-        if (_misses.TryAdd(Crc32C.Compute(key.Span), miss) && Interlocked.Increment(ref _missCount) % MissesMax == 0)
-        {
-            _misses.Clear();
-        }
+        CacheReply? reply = await cache.TryCallAsync(request, monitor, token).ConfigureAwait(false);
+        _reached = reply?.Miss?.ToMiss() ?? _reached;
+        return reply;
     }
 }

@@ -92,7 +92,7 @@ internal sealed class ClientPort(IServiceProvider services, CoreEngineBuilder bu
             ServiceKind.Cache => new ServedCache(group, Get<CacheClient>(name), Get<IBufferDistributedCache>(name)),
             ServiceKind.HybridCache => new ServedHybridCache(Get<HybridStore>(name)),
             ServiceKind.OutputCache =>
-                new ServedOutputCache(group, (ReplicatedOutputCache)Get<IOutputCacheStore>(name)),
+                new ServedOutputCache(group, ((SharedOutputCache)Get<IOutputCacheStore>(name)).Store),
             ServiceKind.RateLimit => new ServedLimit(group, Get<PartitionedRateLimiter<string>>(name)),
             ServiceKind.Keys => new ServedGroup(group, KeyRingMethod.All(), new()),
             ServiceKind.Locks => new ServedLocks(Get<LockProvider>(name).Local!),

@@ -9,7 +9,7 @@ using Operation = CoreEngine.Clients.Wire.CacheRequest.Types.Operation;
 namespace CoreEngine.Clients.Serving;
 
 /// <summary>Serves the output cache as this replica's own middleware uses it.</summary>
-internal sealed class ServedOutputCache(Group group, ReplicatedOutputCache store) : IServedService
+internal sealed class ServedOutputCache(Group group, IResponseStore store) : IServedService
 {
     public Group Group => group;
 
@@ -21,14 +21,17 @@ internal sealed class ServedOutputCache(Group group, ReplicatedOutputCache store
         }
 
         string key = Bytes.ToText(request.Key);
+        string[] tags = [.. request.Tags.Select(Bytes.ToText)];
         switch (request.Operation)
         {
+            case Operation.Get when request.Since is not null:
+                HybridMiss? now = await store.CheckAsync(tags, default).ConfigureAwait(false);
+                return ServedHybridCache.ReplyOf(new(now is not null, null, now));
             case Operation.Get:
                 return ServedHybridCache.ReplyOf(await store.FindAsync(key, default).ConfigureAwait(false));
             case Operation.Set:
-                string[] tags = [.. request.Tags.Select(Bytes.ToText)];
                 TimeSpan life = ServedCache.SpanOf(request.RelativeMs) ?? default;
-                await store.SetAsync(key, request.Value.ToByteArray(), tags, (life, request.Since?.ToMiss()), default)
+                await store.SetAsync(key, request.Value.ToByteArray(), tags, life, request.Since?.ToMiss(), default)
                     .ConfigureAwait(false);
                 return ServedCache.Done();
             case Operation.RemoveTag:

@@ -39,10 +39,18 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>Log time minus the local clock, which changes only if a receipt contradicts it.</summary>
     private long _skew;
 
+    /// <summary>The latest attempt to remove an earlier history's entries.</summary>
+    private Task _clearing = Task.CompletedTask;
+
     private static long WallTime => Ambient.UtcNow.ToUnixTimeMilliseconds();
 
     /// <summary>Estimates the timestamp that a command would get now.</summary>
     internal long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
+
+    /// <summary>A restore or a forced recovery has brought back a hybrid cache's entries, whose removals may be lost.
+    /// </summary>
+    internal bool IsOutdated => machine.Table.Hybrid is not null && group.History is var history
+        && group.OldestHistory < history && machine.ClearedIn != history;
 
     Task ICacheAccess.WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CacheCall call) =>
         WriteAsync(command, value, call);
@@ -133,6 +141,36 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         }
     }
 
+    /// <summary>Removes all entries if they are outdated. Concurrent callers share one attempt.</summary>
+    internal Task ClearIfOutdatedAsync()
+    {
+        if (!IsOutdated)
+        {
+            return Task.CompletedTask;
+        }
+
+        lock (_gate)
+        {
+            return _clearing = _clearing.IsCompleted ? Task.Run(ClearAsync) : _clearing;
+        }
+
+        async Task ClearAsync()
+        {
+            // Another replica may have done it, and filled the cache since.
+            ReadResult read = await group.ReadAsync(Read.Linearizable.Within(options.Timeout)).ConfigureAwait(false);
+            if (IsOutdated && !read.IsGranted)
+            {
+                throw new TimeoutException($"The cache '{group.Name}' did not answer. {read.Refusal}");
+            }
+
+            if (IsOutdated)
+            {
+                _ = await WriteAsync(new(CacheOperation.RemoveTag, HybridIndex.Wildcard), default, default)
+                    .ConfigureAwait(false);
+            }
+        }
+    }
+
     /// <summary>Removes the parts that certainly took effect. The state ignores one that a later one overtook.
     /// </summary>
     /// <param name="parts">In the order in which they were proposed.</param>
@@ -150,16 +188,19 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         }
     }
 
-    /// <summary>The leader commits ticks while entries are due, so that they are freed without other writes.</summary>
+    /// <summary>The leader commits ticks while entries are due, so that they are freed without other writes. It also
+    /// clears an outdated cache, because a later snapshot would not show that it is outdated.</summary>
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        bool IsDue(long time) => machine.NextDeadline <= time && group.Status.Leader == group.Replica;
+        bool IsDue(long time) =>
+            (machine.NextDeadline <= time || IsOutdated) && group.Status.Leader == group.Replica;
 
         Housekeeping idle = group.Runtime.Context.Shard.Housekeeping!;
         while (await idle.UntilAsync(() => IsDue(long.Max(WallTime, LogTime)), stoppingToken).ConfigureAwait(false))
         {
             try
             {
+                await ClearIfOutdatedAsync().WaitAsync(stoppingToken).ConfigureAwait(false);
                 long time = long.Max(WallTime, LogTime);
                 while (IsDue(time))
                 {

@@ -6,6 +6,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
+using CoreEngine.Model;
 using CoreEngine.Proposals;
 
 namespace CoreEngine.Hosting.Caching;
@@ -27,6 +28,7 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
     private long _now;
     private long _nextDeadline = CacheEntry.Never;
     private long _clockOffset;
+    private ulong _clearedIn;
 
     public bool InlineSafe => true;
 
@@ -42,6 +44,10 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
     /// <summary>The last command's log time, plus the time since it was applied here. Any thread.</summary>
     internal long ExtrapolatedTime => Volatile.Read(ref _clockOffset) + Ambient.TickCount;
 
+    /// <summary>Not replicated: the history of the last removal of all entries that was applied here. Any thread.
+    /// </summary>
+    internal ulong ClearedIn => Volatile.Read(ref _clearedIn);
+
     internal static long TimeOf(ulong stamp) => (long)(stamp >> 16);
 
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
@@ -49,9 +55,15 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
         long before = _now;
         foreach (CommittedEntry entry in batch)
         {
+            long? clearedAt = Table.Hybrid?.ClearedAt;
             if (!TryApply(entry.Command, TimeOf(entry.Stamp)))
             {
                 replies.Reply(entry, "not a cache command of version 1"u8);
+            }
+
+            if (Table.Hybrid?.ClearedAt != clearedAt)
+            {
+                Volatile.Write(ref _clearedIn, new LineCoordinate { LeaderEpoch = entry.Term }.History);
             }
         }
 

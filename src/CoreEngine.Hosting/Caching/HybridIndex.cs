@@ -40,20 +40,26 @@ internal sealed class HybridIndex
     /// <summary>The number of unconditional writes and removals in the log so far.</summary>
     internal long Position => Volatile.Read(ref _position);
 
+    /// <summary>The position of the last removal of the wildcard, or 0.</summary>
+    internal long ClearedAt => Volatile.Read(ref _changes[Slots]);
+
     internal int WatchedNames => _watched.Count;
 
     internal HybridItem? Find(string key) =>
         _items.TryGetValue(key, out HybridItem? item) && !item.IsRemovedAt(long.MaxValue) ? item : null;
 
-    internal bool MayHaveChanged(string key, string[] tags, long since)
+    internal bool MayHaveChanged(string key, string[] tags, long since) => ChangedAt(key, tags) > since;
+
+    /// <summary>A position after which neither the key nor one of these tags has changed.</summary>
+    internal long ChangedAt(string key, string[] tags)
     {
-        long last = long.Max(Volatile.Read(ref _changes[Slots]), Volatile.Read(ref SlotOf(key, isTag: false)));
+        long last = long.Max(ClearedAt, Volatile.Read(ref SlotOf(key, isTag: false)));
         foreach (string tag in tags)
         {
             last = long.Max(last, Volatile.Read(ref SlotOf(tag, isTag: true)));
         }
 
-        return last > since;
+        return last;
     }
 
     /// <summary>A position after which neither the key nor any tag has changed.</summary>

@@ -40,8 +40,10 @@ internal sealed class HybridStore(
     /// <summary>When a change first found the group new although no peer lacked it, or 0.</summary>
     private long _expectedSince;
 
-    public bool ReadsLocally =>
-        _level.Level == ReadLevel.Local && group is { Fault: null, HasLeft: false } && _quorum.HasFormed;
+    public bool ReadsLocally => _level.Level == ReadLevel.Local && IsUsable;
+
+    /// <summary>Whether this replica's state belongs to the running group and its present history.</summary>
+    internal bool IsUsable => group is { Fault: null, HasLeft: false } && _quorum.HasFormed && !client.IsOutdated;
 
     internal HybridIndex Index => machine.Table.Hybrid!;
 
@@ -81,7 +83,9 @@ internal sealed class HybridStore(
             ReadResult read = await group.ReadAsync(level, token).ConfigureAwait(false);
             if (read.IsGranted)
             {
-                return new(true, Find(key, flags));
+                return !client.IsOutdated || await TryClearAsync(token).ConfigureAwait(false)
+                    ? new(true, Find(key, flags))
+                    : default;
             }
 
             TimeSpan left = _level.Timeout!.Value - Ambient.Time.GetElapsedTime(start);
@@ -99,7 +103,7 @@ internal sealed class HybridStore(
         bool needsQuorum = _level is { Level: ReadLevel.Linearizable, FallbackAge: null };
         bool isFresh = !needsQuorum
             && (await group.ReadAsync(_level.Within(RetryDelay), token).ConfigureAwait(false)).IsGranted;
-        return isFresh ? new(true, Find(key, flags)) : default;
+        return isFresh && !client.IsOutdated ? new(true, Find(key, flags)) : default;
     }
 
     public HybridItem? Find(string key, Flags flags)
@@ -179,22 +183,38 @@ internal sealed class HybridStore(
     {
         if (_quorum.HasFormed || !await IsBeingAddedAsync(token).ConfigureAwait(false))
         {
+            await client.ClearIfOutdatedAsync().WaitAsync(token).ConfigureAwait(false);
             _ = await client.WriteAsync(command, new(value), CacheCall.Async(token)).ConfigureAwait(false);
             monitor.EndOutage();
         }
     }
 
-    /// <summary>For a client, after a fresh lookup.</summary>
-    internal HybridMiss MissOf(string key)
+    /// <param name="key">The key.</param>
+    /// <param name="tags">The tags whose changes count, or null for all.</param>
+    internal HybridMiss MissOf(string key, string[]? tags = null)
     {
         HybridIndex index = Index;
-        return new(group.History, index.Position, index.ChangedAt(key));
+        return new(group.History, index.Position, tags is null ? index.ChangedAt(key) : index.ChangedAt(key, tags));
     }
 
     internal static CacheCommand CommandOf(string key, int bytes, TimeSpan expiration, CacheOptions limits)
     {
         ReplicatedCache.CheckSize(bytes, limits);
         return new(CacheOperation.Set, key) { Relative = (long)Math.Ceiling(expiration.TotalMilliseconds) };
+    }
+
+    private async Task<bool> TryClearAsync(CancellationToken token)
+    {
+        try
+        {
+            await client.ClearIfOutdatedAsync().WaitAsync(token).ConfigureAwait(false);
+            return !client.IsOutdated;
+        }
+        catch (Exception error) when (error is TimeoutException or InvalidOperationException)
+        {
+            _quorum.Fail(Consequence, error.Message);
+            return false;
+        }
     }
 
     /// <summary>The watch vouches for the value up to this replica's position. The group checks the changes after it,

@@ -41,7 +41,7 @@ internal sealed record HybridWrite(
     string Key, ReadOnlyMemory<byte> Bytes, HybridItem Item, ValueOrigin Origin, Flags Flags, TimeSpan Expiration);
 
 /// <param name="IsFresh">False without a quorum. There is then no item.</param>
-/// <param name="Miss">Only on a client, which cannot watch for changes.</param>
+/// <param name="Miss">For a caller that cannot watch for changes: a client, or the output cache.</param>
 internal readonly record struct HybridLookup(bool IsFresh, HybridItem? Item, HybridMiss? Miss = null);
 
 /// <summary>The state in which a replica found no entry.</summary>

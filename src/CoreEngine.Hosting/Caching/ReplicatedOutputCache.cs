@@ -5,41 +5,33 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
-using Microsoft.AspNetCore.OutputCaching;
 
 namespace CoreEngine.Hosting.Caching;
 
-/// <summary>The output cache's store, on a <see cref="HybridStore"/>. Only an eviction fails without a quorum.
-/// </summary>
+/// <summary>A replica keeps the output cache's responses in a <see cref="HybridStore"/>.</summary>
 internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barrier, ServiceMonitor monitor)
-    : IOutputCacheStore
+    : IResponseStore
 {
-    public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken) =>
-        (await FindAsync(key, cancellationToken).ConfigureAwait(false)).Item?.Bytes.ToArray();
+    public HybridMiss? Reached => store.IsUsable ? store.MissOf("") : null;
 
-    public ValueTask SetAsync(
-        string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken) =>
-        SetAsync(key, value, tags, (validFor, null), cancellationToken);
-
-    internal async ValueTask<HybridLookup> FindAsync(string key, CancellationToken cancellationToken)
+    public async ValueTask<HybridLookup> FindAsync(string key, CancellationToken token)
     {
-        ArgumentNullException.ThrowIfNull(key);
         key = NameOf(key);
-        HybridLookup lookup = await store.LookUpAsync(key, default, cancellationToken).ConfigureAwait(false);
+        HybridLookup lookup = await store.LookUpAsync(key, default, token).ConfigureAwait(false);
         monitor.Count(lookup.Item is not null ? "hit" : lookup.IsFresh ? "miss" : "bypass");
-        return lookup is { IsFresh: true, Item: null } ? lookup with { Miss = store.MissOf(key) } : lookup;
+        return lookup.IsFresh ? lookup with { Miss = store.MissOf(key) } : lookup;
     }
 
-    /// <param name="life">For a client's response, also the miss after which it was made.</param>
-    internal async ValueTask SetAsync(
-        string key, byte[] value, string[]? tags, (TimeSpan, HybridMiss?) life, CancellationToken cancellationToken)
+    public async ValueTask<HybridMiss?> CheckAsync(string[] tags, CancellationToken token) =>
+        (await store.LookUpAsync("", default, token).ConfigureAwait(false)).IsFresh
+            ? store.MissOf("", [.. tags.Select(NameOf)])
+            : null;
+
+    public async ValueTask SetAsync(
+        string key, byte[] value, string[] tags, TimeSpan validFor, HybridMiss? since, CancellationToken token)
     {
-        (TimeSpan validFor, HybridMiss? since) = life;
-        ArgumentNullException.ThrowIfNull(key);
-        ArgumentNullException.ThrowIfNull(value);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(validFor, TimeSpan.Zero);
-        string[] names = [.. (tags ?? []).Distinct()
-            .Select(tag => NameOf(tag ?? throw new ArgumentException("A tag is null.", nameof(tags))))];
+        string[] names = [.. tags.Distinct().Select(NameOf)];
         if (names.Length > HybridValue.TagsMax)
         {
             monitor.Warn($"did not store a response with {names.Length} tags. The limit is {HybridValue.TagsMax}");
@@ -50,7 +42,7 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barr
         key = NameOf(key);
         ValueOrigin origin = store.OriginOf(key, names, default);
         using ChangeWatch? watch = origin.Watch;
-        if (!(await store.LookUpAsync(key, default, cancellationToken).ConfigureAwait(false)).IsFresh
+        if (!(await store.LookUpAsync(key, default, token).ConfigureAwait(false)).IsFresh
             || (since is not null
                 && (since.History != store.Group.History || store.Index.MayHaveChanged(key, names, since.Position))))
         {
@@ -66,12 +58,10 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barr
 
     /// <summary>The middleware lets a request share a lookup that began before it, and so maybe before the eviction.
     /// That lookup must find the eviction in its replica.</summary>
-    public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
+    public async ValueTask EvictByTagAsync(string tag, CancellationToken token)
     {
-        ArgumentNullException.ThrowIfNull(tag);
-        await store.ChangeAsync(new(CacheOperation.RemoveTag, NameOf(tag)), default, cancellationToken)
-            .ConfigureAwait(false);
-        await barrier.WaitAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        await store.ChangeAsync(new(CacheOperation.RemoveTag, NameOf(tag)), default, token).ConfigureAwait(false);
+        await barrier.WaitAsync().WaitAsync(token).ConfigureAwait(false);
     }
 
     /// <summary>Any text is a key or tag here, even '*' or a very long address. The format is stored.</summary>

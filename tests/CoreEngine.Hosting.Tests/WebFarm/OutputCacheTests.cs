@@ -47,7 +47,7 @@ public sealed class OutputCacheTests
                 if (found is null)
                 {
                     string[] tags = [key, names[key.Length % 2], key];
-                    await StoreOf(servicesOf(i + 2)).SetAsync(key, [.. new byte[i % 2], (byte)i], tags, Hour, default);
+                    await StoreOf(servicesOf(i + 1)).SetAsync(key, [.. new byte[i % 2], (byte)i], tags, Hour, default);
                 }
             }
 

@@ -12,6 +12,9 @@ internal sealed class ConfigurationLog
 {
     private Configuration[] _items = [Configuration.None];
 
+    /// <summary>The epoch that the base has replaced in the log; 0 if it is not known.</summary>
+    private ulong _replacedEpoch;
+
     /// <summary>The configuration in effect.</summary>
     internal Configuration Latest => _items[^1];
 
@@ -30,6 +33,7 @@ internal sealed class ConfigurationLog
             newer++;
         }
 
+        _replacedEpoch = configuration.Epoch == Base.Epoch ? _replacedEpoch : 0;
         _items = [configuration, .. _items.AsSpan(newer)];
     }
 
@@ -89,6 +93,7 @@ internal sealed class ConfigurationLog
             forgotten++;
         }
 
+        _replacedEpoch = forgotten == 0 ? _replacedEpoch : _items[forgotten - 1].Epoch;
         Keep(forgotten, _items.Length);
     }
 
@@ -103,6 +108,10 @@ internal sealed class ConfigurationLog
 
         return _items[at];
     }
+
+    /// <summary>The epoch in effect at an index; null if that precedes the last two committed configurations.</summary>
+    internal ulong? EpochAt(ulong index) =>
+        index >= Base.Epoch ? At(index).Epoch : _replacedEpoch != 0 && index >= _replacedEpoch ? _replacedEpoch : null;
 
     /// <summary>The configuration with this epoch; null if it is unknown or was dropped.</summary>
     internal Configuration? Find(ulong epoch)

@@ -78,10 +78,14 @@ internal static class Receipts
         GroupContext group, ulong index, ulong term, ulong timestamp = 0, int replyLength = 0)
     {
         Verify(group, index);
+
+        // A retry must name the same position as the first attempt, although its key has since raised the level.
+        ulong epoch = group.CommitProof.ConfigEpoch;
+        epoch = epoch <= index ? epoch : group.Suffix.Configurations.EpochAt(index) ?? epoch;
         return new Receipt
         {
             Outcome = Outcome.Committed,
-            Coordinate = new LineCoordinate(group.Id, group.CommitProof.ConfigEpoch, term, index),
+            Coordinate = new LineCoordinate(group.Id, epoch, term, index),
             Stamp = timestamp,
             ReplyLength = replyLength,
             Certificate = group.CommitProof,

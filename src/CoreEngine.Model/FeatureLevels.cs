@@ -6,7 +6,7 @@ namespace CoreEngine.Model;
 /// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
 /// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. Level 5
 /// checks the releases of typed state machines and allows larger key tables. Level 6 stores zones and grid quorums.
-/// Level 7 packs deleted documents' names. Level 8 gives a group a secret for its random values. A build refuses to
+/// Level 7 packs deleted documents' names. Level 8 adds a group's secret and logs steps of the clock. A build refuses to
 /// open a group whose level it does not support.
 /// </remarks>
 public static class FeatureLevels
@@ -22,8 +22,7 @@ public static class FeatureLevels
 
     /// <summary>
     /// The first level at which an idempotency key with a long retention does not hold back expired ones. A group
-    /// enters it only if it mixes retentions or raises its key capacity, so other groups stay readable by level 3
-    /// builds.
+    /// enters it when it raises its key capacity.
     /// </summary>
     public const int KeyExpiry = 4;
 
@@ -41,7 +40,8 @@ public static class FeatureLevels
     /// enters it, once a shard has a few thousand of them.</summary>
     public const int PackedNames = 7;
 
-    /// <summary>The first level at which a group has a secret for the random values of its commands.</summary>
+    /// <summary>The first level at which a group has a secret for the random values of its commands, and at which
+    /// idempotency keys outlast a step of the clock. A group enters it when it is typed or has such a key.</summary>
     public const int Secrets = 8;
 
     /// <summary>The highest level that this build supports, including levels that groups enter on demand.</summary>

@@ -42,7 +42,7 @@ public class KeyCapacityTests
         Assert.Equal(FeatureLevels.Newest, cluster.Group(1).FeatureLevel);
         await Task.WhenAll(Enumerable.Range(0, 12).Select(
             part => CommitAsync(cluster.Group(1 + (uint)(part % 3)), part * 4096, 4096)));
-        Assert.Equal(FeatureLevels.KeyExpiry, cluster.Group(1).FeatureLevel);
+        Assert.Equal(FeatureLevels.Secrets, cluster.Group(1).FeatureLevel);
         Assert.True((await ProposeAsync(cluster.Group(1), 0)).IsRepeat);
         Assert.Equal(2_097_152 - (12 * 4096), cluster.Runtime(1).Sessions.Keys!.Free);
     }
@@ -114,7 +114,7 @@ public class KeyCapacityTests
         await using Cluster cluster =
             await Cluster.OpenAsync(2, static options => options with { MemoryBudgetBytes = 1L << 40 });
         await CommitAsync(cluster.Group(1), 0, 1_048_576);
-        Assert.Equal(FeatureLevels.KeyExpiry, cluster.Group(1).FeatureLevel);
+        Assert.Equal(FeatureLevels.Secrets, cluster.Group(1).FeatureLevel);
         await CommitAsync(cluster.Group(1), 1_048_576, 1);
         await AwaitScaleAsync(cluster, 8);
     }

@@ -15,6 +15,7 @@ internal sealed class RaftCore : IRaftCore
 {
     private readonly RaftState _state;
     private LogTime _time;
+    private ClockSteps _steps;
 
     /// <param name="recovered">The state read from disk. The core takes ownership of its log.</param>
     internal RaftCore(RaftOptions options, in RaftRecovery recovered) => _state = new RaftState(options, recovered);
@@ -142,7 +143,7 @@ internal sealed class RaftCore : IRaftCore
     {
         Quiescence.WakeLeader(_state, outputs);
         Quiescence.Touch(_state);
-        return Replication.Propose(_state, proposals, outputs);
+        return _steps.Report(_state, _time, outputs) ?? Replication.Propose(_state, proposals, outputs);
     }
 
     /// <inheritdoc/>

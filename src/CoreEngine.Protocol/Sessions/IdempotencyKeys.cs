@@ -37,6 +37,9 @@ internal sealed class IdempotencyKeys
     /// <summary>Whether some key was due to expire before its predecessor. Not replicated state.</summary>
     internal bool HasMixedRetentions { get; private set; }
 
+    /// <summary>No key waits for a later time than this. Not replicated state.</summary>
+    internal ulong LastExpiryMs { get; private set; }
+
     internal SignerQuota Quota { get; private set; } = new();
 
     internal int Count => _keys.Count;
@@ -134,6 +137,19 @@ internal sealed class IdempotencyKeys
         Drop(head);
     }
 
+    /// <summary>Extends the retention of every key.</summary>
+    internal void Postpone(ulong delayMs)
+    {
+        for (int slot = 0; slot < Count; slot++)
+        {
+            TakenKey key = _keys[slot];
+            TakenKey later = key with { ForgetMs = key.ForgetMs + delayMs };
+            Digest += later.Hash() - key.Hash();
+            _keys.Set(slot, later);
+            LastExpiryMs = ulong.Max(LastExpiryMs, later.ForgetMs);
+        }
+    }
+
     internal bool TryFind(ulong high, ulong low, out TakenKey key)
     {
         int slot = _keys.Find(high, low);
@@ -152,6 +168,7 @@ internal sealed class IdempotencyKeys
         HasMixedRetentions |= Count > 1 && _keys[Count - 2] is var last
             && (key.ForgetMs < last.ForgetMs || key.ForgetIndex < last.ForgetIndex);
         _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
+        LastExpiryMs = ulong.Max(LastExpiryMs, key.ForgetMs);
         Quota.Add(key.Signer, 1);
         Digest += key.Hash();
         return true;

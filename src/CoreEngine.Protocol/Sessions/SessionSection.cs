@@ -25,8 +25,10 @@ internal sealed class SessionSection
         (_keys, _replies) = (table.Keys.Share(), table.Keys.Replies.Share());
         (_isSigned, _keptAfter) = (table.IsSigned, repliesKeptAfter);
         uint version = _isSigned ? SessionTableCodec.SignedVersion : SessionTableCodec.Version;
+        version |= table.Clock.IsRunning ? SessionTableCodec.HasClock : 0;
         Write(version | (uint)(table.Keys.Scale << 8) | (uint)(table.Keys.ReplyScale << 16), (uint)table.Count);
         Write((uint)_keys.Count, table.SweptAt);
+        Write(table.Clock.IsRunning ? [table.Clock.LastMs, table.Clock.Term] : []);
         Write(TailOf(_replies));
         for (int i = 0; i < table.Count; i++)
         {

@@ -53,6 +53,8 @@ internal sealed class SessionTable
     /// <summary>When the keys of a signed or enlarged table were last swept, in Unix seconds.</summary>
     internal uint SweptAt { get; set; }
 
+    internal KeyClock Clock { get; set; }
+
     /// <summary>The number of open sessions.</summary>
     internal int Count => _ordered.Count;
 
@@ -72,13 +74,24 @@ internal sealed class SessionTable
     internal ClientSession this[int position] => _ordered[position];
 
     /// <summary>Classifies and records the next entry with an identity. Call it in log order.</summary>
-    internal SessionDecision Take(in SessionEntry entry) => entry.Identity.Kind switch
+    /// <param name="startsClock">The log shows that every member supports the <see cref="KeyClock"/>.</param>
+    internal SessionDecision Take(in SessionEntry entry, bool startsClock = false)
     {
-        _ when entry.Signer != 0 && RejectSigned(entry) is { } verdict => Verdict(verdict, entry),
-        EntryFlags.Session => TakeSequence(entry),
-        EntryFlags.SessionControl => TakeControl(entry),
-        _ => TakeKey(entry),
-    };
+        bool isKey = entry.Identity.Kind == EntryFlags.Key;
+        if ((isKey || entry.Identity == KeyClock.Entry)
+            && (Clock.IsRunning || startsClock || (!isKey && entry.Signer == 0)))
+        {
+            AdvanceClock(entry);
+        }
+
+        return entry.Identity.Kind switch
+        {
+            _ when entry.Signer != 0 && RejectSigned(entry) is { } verdict => Verdict(verdict, entry),
+            EntryFlags.Session => TakeSequence(entry),
+            EntryFlags.SessionControl => TakeControl(entry),
+            _ => TakeKey(entry),
+        };
+    }
 
     /// <summary>Caches the state machine's reply to a fresh entry.</summary>
     internal void RecordReply(in SessionEntry entry, ReadOnlySpan<byte> reply)
@@ -159,6 +172,16 @@ internal sealed class SessionTable
         }
 
         return true;
+    }
+
+    private void AdvanceClock(in SessionEntry entry)
+    {
+        if (Clock.DoubtfulMsBefore(entry) is > 0 and var doubtfulMs)
+        {
+            Keys.Postpone(doubtfulMs);
+        }
+
+        Clock = KeyClock.At(entry);
     }
 
     /// <summary>Keeps one member from filling the table or using another's pinned session.</summary>

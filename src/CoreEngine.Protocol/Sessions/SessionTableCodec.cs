@@ -12,6 +12,9 @@ internal static class SessionTableCodec
     internal const uint Version = 1;
     internal const uint SignedVersion = 2;
 
+    /// <summary>A bit beside the version: the header ends with the <see cref="KeyClock"/>.</summary>
+    internal const uint HasClock = 0x80;
+
     /// <summary>Writes the whole table. Call it only between batches.</summary>
     internal static void Write(SessionTable table, IBufferWriter<byte> target)
     {
@@ -59,12 +62,14 @@ internal static class SessionTableCodec
     private static bool TryReadHeader(ref Fields reader, SessionTable table, out int sessions, out int keys)
     {
         uint format = reader.U32();
-        (uint version, int scale, int replyScale) = (format & 0xFF, (int)((format >> 8) & 0xFF), (int)(format >> 16));
+        (uint version, int scale, int replyScale) = (format & 0x7F, (int)((format >> 8) & 0xFF), (int)(format >> 16));
         table.IsSigned = reader.IsSigned = version == SignedVersion;
         sessions = (int)uint.Min(reader.U32(), int.MaxValue);
         keys = (int)uint.Min(reader.U32(), int.MaxValue);
         table.SweptAt = reader.U32();
-        if (scale > KeyCapacity.ScaleMax || replyScale > scale)
+        bool hasClock = (format & HasClock) != 0;
+        table.Clock = hasClock ? new(reader.U64(), reader.U64()) : default;
+        if (scale > KeyCapacity.ScaleMax || replyScale > scale || hasClock != table.Clock.IsRunning)
         {
             return false;
         }

@@ -31,6 +31,9 @@ internal enum SessionControl : byte
 
     /// <summary>The payload is for the release ledger, and is ignored by the table in the same way.</summary>
     Release = 7,
+
+    /// <summary>For the clock of the idempotency keys. It names session 0, so older builds ignore it.</summary>
+    Clock = 8,
 }
 
 /// <summary>Identifies an entry for deduplication, or holds a session table operation. 16 or 24 bytes.</summary>

@@ -43,6 +43,9 @@ internal sealed class SessionStage
     /// <summary>Whether the group is in strict mode at the applied index, so that no member runs 0.2.0.</summary>
     internal bool IsStrict { get; set; }
 
+    /// <summary>Whether the release ledger shows that every member supports the <see cref="KeyClock"/>.</summary>
+    internal bool StartsKeyClock { get; set; }
+
     /// <summary>Snapshots leave out the replies of entries up to this index, which may differ between replicas.
     /// </summary>
     internal ulong RepliesKeptAfter { get; set; }
@@ -241,7 +244,7 @@ internal sealed class SessionStage
         EntryIdentity identity = HasSignedEntries ? entry.Identity.WithKeyScale(scale, IsStrict) : entry.Identity;
         var seen = new SessionEntry(header.Index, header.Term, entry.Stamp, identity, entry.Checksum);
         seen = HasSignedEntries ? seen.SignedBy(entry.Origin.Replica, entry.Payload) : seen;
-        SessionDecision decision = Table.Take(seen);
+        SessionDecision decision = Table.Take(seen, StartsKeyClock);
         if (decision.Verdict == SessionVerdict.Differs && Rewritten?.OriginalOf(seen, entry.Checksum) is { } original)
         {
             decision = Table.Take(original);

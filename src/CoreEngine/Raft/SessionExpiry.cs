@@ -10,7 +10,8 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>On the leader, proposes to expire idle sessions. The log's timestamps decide the outcome.</summary>
+/// <summary>On the leader, starts the <see cref="KeyClock"/> and proposes to expire idle sessions. The log's timestamps
+/// decide the outcome.</summary>
 internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaftCore core)
 {
     private const long PeriodNsMin = 200_000_000;
@@ -25,13 +26,18 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
 
     /// <summary>When the leader scans next. Monotonic nanoseconds.</summary>
     internal long Deadline =>
-        group.Sessions.Open == 0 || core.Status.Role != Role.Leader
+        (group.Sessions.Open == 0 && !NeedsKeyClock) || core.Status.Role != Role.Leader
             ? long.MaxValue
             : _nextScanNs;
+
+    private bool NeedsKeyClock => group.Configuration.Level >= FeatureLevels.Secrets
+        && group.Sessions.Keys is { Count: > 0 } && !group.Sessions.Table.Clock.IsRunning;
 
     /// <summary>The feature level that the group's idempotency keys need; 0 if any will do.</summary>
     internal static int KeyLevelOf(GroupRuntime runtime) => (runtime.Options.KeyScale, runtime.Sessions.Keys) switch
     {
+        // The documents' control group must not reach the level of packed names before it needs them.
+        (_, { Count: > 0 }) when !runtime.Context.IsInternal => FeatureLevels.Secrets,
         ( > KeyCapacity.DefaultScale, _) => FeatureLevels.Releases,
         (null, not null) when runtime.Sessions.GrownKeyScale > 0 => FeatureLevels.Releases,
         ( > 0, _) or (_, { HasMixedRetentions: true }) or (null, { Count: >= BusyKeys }) => FeatureLevels.KeyExpiry,
@@ -60,7 +66,7 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
         // A clock jump makes every session look idle. Each gets a whole timeout to show that it is not.
         long sinceJumpMs = time.JumpedAtNs == 0 ? long.MaxValue : (shard.Now - time.JumpedAtNs) / 1_000_000;
         ulong earliestMs = ulong.MaxValue;
-        int proposed = 0;
+        int proposed = NeedsKeyClock && Propose(KeyClock.Entry) ? 1 : 0;
         for (int i = 0; i < table.Count && proposed < ExpiriesMax; i++)
         {
             ulong idleMs = SessionTable.IdleAt(table[i]);
@@ -74,11 +80,12 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
         return proposed > 0;
     }
 
-    private bool Propose(ulong session)
+    private bool Propose(ulong session) => Propose(EntryIdentity.OfControl(SessionControl.Expire, session, 0));
+
+    private bool Propose(EntryIdentity control)
     {
         Span<byte> batch = stackalloc byte[BatchBytes];
-        ProposalReader.Write(
-            batch, default, EntryIdentity.OfControl(SessionControl.Expire, session, 0), default);
+        ProposalReader.Write(batch, default, control, default);
         return core.Propose(new ProposalReader(batch), group.Outputs).Accepted > 0;
     }
 }

@@ -61,7 +61,7 @@ public sealed class ExpiryTests
     }
 
     [Fact]
-    public void A_clock_that_jumps_ahead_expires_keys_only_if_a_majority_follows_it()
+    public void A_clock_that_jumps_ahead_moves_the_timestamps_only_if_a_majority_follows_it()
     {
         using var script = new Script(new WorldOptions { Seed = 1 });
         script.World.Network.Real = new RealLinks(script.World.Network, 3, 1);
@@ -70,36 +70,72 @@ public sealed class ExpiryTests
         script.UntilLeader();
         Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 1000).Outcome);
 
+        ulong later = script.Commit(3).Stamp + (1_000_000UL << 16);
         uint leader = script[3].Group.Status.Leader;
         script[leader].WallOffsetNs = FiveYears;
         for (int attempt = 0; attempt < 2; attempt++)
         {
-            Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
+            Assert.InRange(script.Commit(3).Stamp, 0UL, later);
             script.World.RunFor(2 * Script.Second);
         }
 
         script[(leader % 3) + 1].WallOffsetNs = FiveYears;
         script.World.RunFor(2 * Script.Second);
-        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 1000).Outcome);
+        Assert.InRange(script.Commit(3).Stamp, later, ulong.MaxValue);
+        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_key_keeps_its_retention_when_all_clocks_step_and_then_expires(bool whileStopped)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 10).Outcome);
+        script.World.RunFor(Script.Second);
+        if (whileStopped)
+        {
+            script.World.PowerCutAll();
+        }
+
+        Array.ForEach([1u, 2u, 3u], id => script[id].WallOffsetNs = FiveYears);
+        if (whileStopped)
+        {
+            script.World.StartAll();
+            script.Elect(2);
+        }
+
+        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 2, 10).Outcome);
+        script.World.RunFor(8 * Script.Second);
+        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 10).Refusal.Code);
+        script.World.RunFor(3 * Script.Second);
+        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 10).Outcome);
+        script.UntilEqual();
     }
 
     [Fact]
-    public void Key_expiry_level_needs_mixed_retentions_and_every_member()
+    public void Keys_raise_the_level_once_every_member_supports_it()
     {
         using Script script = Script.Started(new WorldOptions { Seed = 1 });
         bool IsAt(int level) => script[1].Group.FeatureLevel == level;
-        _ = script.ProposeWithKey(1, 1, 1000);
-        _ = script.ProposeWithKey(1, 2, 1000);
-        script.Throughout(Script.Second, () => IsAt(FeatureLevels.Newest), "one retention needs no new level");
+        _ = script.Commit(1);
+        script.Throughout(Script.Second, () => IsAt(FeatureLevels.Newest), "a group without keys needs no new level");
 
         script[3].FeatureLevel = FeatureLevels.PackedCommands;
         script.Restart(3);
         _ = script.ProposeWithKey(1, 3, 1);
         script.Throughout(3 * Script.Second, () => IsAt(FeatureLevels.Newest), "an old member holds the level");
 
+        script[3].FeatureLevel = FeatureLevels.PackedNames;
+        script.Restart(3);
+        script.Until(() => IsAt(FeatureLevels.PackedNames), "the level follows the oldest member");
+        script[1].WallOffsetNs = FiveYears;
+        _ = script.ProposeWithKey(1, 4, 1000);
+        Assert.False(script[1].Runtime.Sessions.Table.Clock.IsRunning);
+
         script[3].FeatureLevel = FeatureLevels.Highest;
         script.Restart(3);
-        script.Until(() => IsAt(FeatureLevels.KeyExpiry), "the level rises");
+        script.Until(() => script[3].Runtime.Sessions.Table.Clock.IsRunning, "the keys' clock starts");
         script.UntilEqual();
     }
 }

@@ -68,10 +68,11 @@ public sealed class RetentionTests : IDisposable
         byte[] file = await File.ReadAllBytesAsync(path);
         Assert.True(SnapshotManifest.TryRead(file, out SnapshotManifest manifest));
 
-        // The version comes first, and the runs of suppressed entries last: ten, each one long and one apart.
+        // The version comes first, and the runs of suppressed entries last: each is one long, and the last eight
+        // are one apart.
         Assert.Equal(file.Length - manifest.FileBytes, SnapshotTrailer.Read(file).Length);
         Assert.Equal(1, file[manifest.FileBytes]);
-        Assert.Equal(Enumerable.Repeat((byte)1, 19), file[^19..]);
+        Assert.Equal(Enumerable.Repeat((byte)1, 15), file[^15..]);
         file[^1]++;
         await File.WriteAllBytesAsync(path, file);
         Assert.Equal(1, (await RebuildAsync()).Snapshots);

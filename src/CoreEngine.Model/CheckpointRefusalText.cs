@@ -27,13 +27,14 @@ internal static class CheckpointRefusalText
             "whether the other members have the same history",
             "verifiable proofs and snapshots",
             "too few members signed for index {0} in time; check that a quorum is running with its keys, then retry. "
-            + "Members on 0.2.0 sign no outcomes"),
+            + "Members on 0.3.0 or older sign no outcomes"),
         RefusalCode.OutcomeUnavailable => new(
             "a quorum that remembers the outcome",
             "what the command replied",
             "verifiable replies",
             "too few replicas still know the outcome at index {0}, because newer replies, a restart or a snapshot "
-            + "replaced it; request the proof right after the receipt"),
+            + "replaced it; request the proof right after the receipt. Group.GetLogExcerptAsync, or 'admin proof "
+            + "--log-excerpt', still shows that the command is in the log, but reveals other commands"),
         RefusalCode.OutcomesDiffer => new(
             "a quorum with the same outcome",
             "which reply is correct",

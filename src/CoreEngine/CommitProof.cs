@@ -13,11 +13,14 @@ using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
-/// <summary>Proves offline that a command was committed, and optionally its outcome. Immutable.</summary>
-/// <remarks>Unless it is from <see cref="Group.GetPrivateProofAsync"/>, a proof also reveals the commands that were
-/// hashed together with this one: up to 8 KiB, plus one.</remarks>
+/// <summary>Proves offline that a command was committed and, unless it is from
+/// <see cref="Group.GetLogExcerptAsync"/>, its outcome. Immutable.</summary>
 public sealed class CommitProof
 {
+    private const string NoOutcome =
+        "The proof has no outcome, so the command may have been rejected. Get one from Group.GetProofAsync. To check "
+        + "only that the command is in the log, use TryVerifyInclusion, or verify-certificate --inclusion-only.";
+
     internal CommitProof(InclusionProof content) => Content = content;
 
     /// <summary>Whether the proof has the command's outcome. Not verified.</summary>
@@ -37,14 +40,28 @@ public sealed class CommitProof
     /// <summary>Returns the proof in the format that <c>coreengine verify-certificate</c> reads.</summary>
     public byte[] ToBytes() => Content.ToBytes();
 
-    /// <summary>Verifies that the command was committed. It needs no engine, network or clock.</summary>
-    /// <remarks>It fails if the proof shows a refusal, a rejection or a repeat. But a lying replica can leave the
-    /// outcome out, so use <see cref="TryVerifyReply"/> to check an answer.</remarks>
+    /// <summary>Verifies that the command was committed and took effect. It needs no engine, network or clock.
+    /// </summary>
+    /// <remarks>It fails if the proof has no outcome, or shows a refusal, a rejection or a repeat.</remarks>
     /// <param name="keys">The keys of the initial members, or of a later membership that the proof descends from.
     /// </param>
     /// <param name="commit">What was proven. Check that it names the expected cluster, group and command.</param>
     /// <param name="error">Why the proof is invalid.</param>
     public bool TryVerify(
+        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
+    {
+        if (TryVerifyInclusion(keys, out commit, out error) && commit.Outcome is null)
+        {
+            (commit, error) = (null, NoOutcome);
+        }
+
+        return commit is not null;
+    }
+
+    /// <summary>Verifies only that the command is in the log. Unlike <see cref="TryVerify"/>, it accepts a proof
+    /// without an outcome, whose command may have been rejected.</summary>
+    /// <inheritdoc cref="TryVerify" path="/param"/>
+    public bool TryVerifyInclusion(
         TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
     {
         if (TryVerifySignatures(keys, out commit, out error) && commit.Outcome is { TookEffect: false } outcome)
@@ -156,7 +173,7 @@ public sealed class CommitProof
     {
         if (TryVerifySignatures(keys, out commit, out error))
         {
-            error = commit.Outcome is null ? "The proof does not cover the outcome. Use Group.GetOutcomeProofAsync."
+            error = commit.Outcome is null ? NoOutcome
                 : commit.Cluster != cluster ? $"The proof is from cluster {commit.Cluster}, not {cluster}."
                 : commit.Group != group ? $"The proof is from group {commit.Group}, not {group}."
                 : !commit.Command.Span.SequenceEqual(command) ? "The proof is for another command."
@@ -288,7 +305,8 @@ public sealed class VerifiedCommit
     /// <summary>The command, as it was proposed.</summary>
     public ReadOnlyMemory<byte> Command { get; internal init; }
 
-    /// <summary>Null if the proof does not cover the outcome. The command may then have been refused.</summary>
+    /// <summary>Null only if <see cref="CommitProof.TryVerifyInclusion"/> has accepted a proof without an outcome.
+    /// </summary>
     public VerifiedOutcome? Outcome { get; internal init; }
 
     /// <summary>The last index that the checkpoint covers.</summary>

@@ -385,38 +385,40 @@ public sealed partial class Group
         return new(done.Task.WaitAsync(cancellationToken));
     }
 
-    /// <summary>Returns a proof, which anyone can verify offline, that a command was committed. It does not cover the
-    /// command's outcome: see <see cref="GetOutcomeProofAsync"/>.</summary>
+    /// <summary>Returns a proof of a command and its outcome, which anyone can verify offline. It reveals no other
+    /// command.</summary>
     /// <param name="coordinate">From the command's receipt. A leader epoch of 0 matches any.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The proof, or a refusal.</returns>
-    /// <remarks>The group needs keys, and the command must still be in this replica's log. If no checkpoint covers it
-    /// yet, the call starts one and waits up to <see cref="EngineOptions.ProposalTimeout"/>.</remarks>
+    /// <remarks>The group needs keys. Call it right after the receipt: replicas keep only recent outcomes, in memory.
+    /// It waits up to <see cref="EngineOptions.ProposalTimeout"/> for a quorum's signatures.</remarks>
     /// <exception cref="ArgumentException">The coordinate is empty or belongs to another group.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ProofResult> GetProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: false, isPrivate: false, cancellationToken);
+        GroupCheckpoints.ProveAsync(_runtime, coordinate, isPrivate: true, mustHaveRun: true, cancellationToken);
 
-    /// <summary>Returns a proof of a command, its verdict and its reply, for
-    /// <see cref="CommitProof.TryVerifyReply"/>.</summary>
-    /// <param name="coordinate">The receipt's <see cref="Receipt.Coordinate"/> or <see cref="Receipt.RefusedAt"/>.
-    /// </param>
-    /// <param name="cancellationToken">Stops the wait.</param>
-    /// <returns>The proof, or a refusal that says why no quorum signed the outcome.</returns>
-    /// <remarks>Call it right after the receipt: replicas keep only recent outcomes, in memory.</remarks>
-    /// <exception cref="ArgumentException">The coordinate is empty or belongs to another group.</exception>
-    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    /// <summary>Does what <see cref="GetProofAsync"/> does, and also proves a retry, or a refusal at
+    /// <see cref="Receipt.RefusedAt"/>.</summary>
+    /// <inheritdoc cref="GetProofAsync"/>
     public ValueTask<ProofResult> GetOutcomeProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: true, isPrivate: false, cancellationToken);
+        GroupCheckpoints.ProveAsync(_runtime, coordinate, isPrivate: true, mustHaveRun: false, cancellationToken);
 
-    /// <summary>Returns a proof of a command and its outcome that reveals no other command, for clients that must not
-    /// see each other's. A quorum and the verifier need a release after 0.3.0.</summary>
     /// <inheritdoc cref="GetOutcomeProofAsync"/>
+    [Obsolete("Every proof is private. Call GetOutcomeProofAsync, which does the same.")]
     public ValueTask<ProofResult> GetPrivateProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: true, isPrivate: true, cancellationToken);
+        GetOutcomeProofAsync(coordinate, cancellationToken);
+
+    /// <summary>Returns a signed part of the log for an auditor: a command, and up to 8 KiB and one more of the
+    /// commands next to it. It has no outcomes, so check it with <see cref="CommitProof.TryVerifyInclusion"/>.
+    /// </summary>
+    /// <remarks>The group needs keys, and the command must still be in this replica's log.</remarks>
+    /// <inheritdoc cref="GetProofAsync"/>
+    public ValueTask<ProofResult> GetLogExcerptAsync(
+        LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
+        GroupCheckpoints.ProveAsync(_runtime, coordinate, isPrivate: false, mustHaveRun: true, cancellationToken);
 
     /// <summary>Reads the commands that the state machine has applied, in order and once each. Those that it
     /// rejected are omitted.</summary>

@@ -32,7 +32,7 @@ internal static class CheckpointTargets
 
         Invariant.Holds(bytes.SequenceEqual(proof.ToBytes()));
         _ = HistoryLeaf.TryFindCommand(proof.Leaf, proof.Index, out _, out _, out _);
-        bool isValid = new CommitProof(proof).TryVerify(Keys, out VerifiedCommit? commit, out _);
+        bool isValid = new CommitProof(proof).TryVerifyInclusion(Keys, out VerifiedCommit? commit, out _);
         Invariant.Holds(commit is null || commit.Command.Span.SequenceEqual("command"u8));
         Invariant.Holds(commit?.Outcome is null || commit.Outcome.Reply.Span.SequenceEqual("ok"u8));
         return isValid;

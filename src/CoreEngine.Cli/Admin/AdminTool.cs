@@ -67,15 +67,19 @@ internal static class AdminTool
     {
         var index = Syntax.Option<ulong?>("--index", "The write's log index. Default: the latest write.");
         var file = Syntax.Required<string>("--out", "The file to create.");
-        var outcome = new Option<bool>("--outcome") { Description = "Also proves a recent write's verdict and reply." };
+        var outcome = new Option<bool>("--outcome") { Description = "Proves even a refused or repeated write." };
+        var excerpt = new Option<bool>("--log-excerpt")
+        {
+            Description = "Proves an old write, without its outcome. The file reveals the writes next to it.",
+        };
         var proof = new Command("proof", "Key-value server: exports proof of a write, for 'verify-certificate'.")
         {
-            index, file, outcome,
+            index, file, outcome, excerpt,
         };
         proof.SetAction((parsed, stop) => AskAsync(
             parsed,
             [
-                parsed.GetValue(outcome) ? "OUTCOME" : "PROOF",
+                parsed.GetValue(outcome) ? "OUTCOME" : parsed.GetValue(excerpt) ? "LOG-EXCERPT" : "PROOF",
                 .. parsed.GetValue(index) is { } wanted ? [$"{wanted}"] : (string[])[],
             ],
             reply => Exports.SaveProof(reply, parsed.GetRequiredValue(file)),

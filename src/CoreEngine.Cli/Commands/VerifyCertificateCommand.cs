@@ -27,16 +27,23 @@ internal static class VerifyCertificateCommand
         };
         var export = Syntax.Option<string?>(
             "--export", "A directory for a valid proof's command.bin, reply.bin, checkpoint.bin and checkpoint.sig.");
+        var inclusion = new Option<bool>("--inclusion-only")
+        {
+            Description = "Accepts a proof without an outcome, whose command may have been rejected.",
+        };
         var command = new Command("verify-certificate", "Verifies a commit proof or exported evidence offline.")
         {
-            file, keys, export,
+            file, keys, export, inclusion,
         };
-        command.SetAction(
-            parsed => Run(parsed.GetRequiredValue(file), parsed.GetRequiredValue(keys), parsed.GetValue(export)));
+        command.SetAction(parsed => Run(
+            parsed.GetRequiredValue(file),
+            parsed.GetRequiredValue(keys),
+            parsed.GetValue(export),
+            parsed.GetValue(inclusion)));
         return command;
     }
 
-    private static int Run(string file, string[] paths, string? export)
+    private static int Run(string file, string[] paths, string? export, bool isInclusionEnough)
     {
         TrustedKeys[] sets = KeyInput.Read(() => Array.ConvertAll(paths, KeyFiles.LoadTrusted));
         MemberKey[] members = [.. sets.SelectMany(static set => set.Members).Distinct()];
@@ -59,7 +66,9 @@ internal static class VerifyCertificateCommand
         }
 
         TrustedKeys trusted = Ed25519Keys.Trust(members, [.. sets.SelectMany(static set => set.ThresholdKeys)]);
-        if (!proof.TryVerify(trusted, out VerifiedCommit? commit, out string? error))
+        if (isInclusionEnough
+            ? !proof.TryVerifyInclusion(trusted, out VerifiedCommit? commit, out string? error)
+            : !proof.TryVerify(trusted, out commit, out error))
         {
             return Invalid(error);
         }

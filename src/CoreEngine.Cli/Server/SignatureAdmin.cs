@@ -15,12 +15,12 @@ internal static class SignatureAdmin
     internal static Task<AdminReply>? TryAnswer(ServerState server, string[] words, ulong lastWrite) =>
         (words[0].ToUpperInvariant(), words.Length) switch
         {
-            ("EVIDENCE" or "RELOAD-KEYS" or "PROOF" or "OUTCOME", _) when server.Keys is null => Task.FromResult(
-                AdminReply.Error("ERR this replica has no keys; set \"keys\" in its configuration")),
+            ("EVIDENCE" or "RELOAD-KEYS" or "PROOF" or "OUTCOME" or "LOG-EXCERPT", _) when server.Keys is null =>
+                Task.FromResult(AdminReply.Error("ERR this replica has no keys; set \"keys\" in its configuration")),
             ("EVIDENCE", 1) => Task.FromResult(AdminCommand.Json(writer => Write(writer, server.Group.Evidence))),
             ("RELOAD-KEYS", 1) => Task.Run(() => Reload(server.Keys!)),
-            (("PROOF" or "OUTCOME") and var kind, 1) => ProveAsync(server.Group, kind, lastWrite),
-            (("PROOF" or "OUTCOME") and var kind, 2) =>
+            (("PROOF" or "OUTCOME" or "LOG-EXCERPT") and var kind, 1) => ProveAsync(server.Group, kind, lastWrite),
+            (("PROOF" or "OUTCOME" or "LOG-EXCERPT") and var kind, 2) =>
                 ulong.TryParse(words[1], CultureInfo.InvariantCulture, out ulong index) && index > 0
                     ? ProveAsync(server.Group, kind, index)
                     : Task.FromResult(AdminReply.Error("ERR the log index must be a positive integer")),
@@ -86,7 +86,12 @@ internal static class SignatureAdmin
         }
 
         var at = new LineCoordinate(group.Number, 0, 0, index);
-        ProofResult result = await (kind == "OUTCOME" ? group.GetOutcomeProofAsync(at) : group.GetProofAsync(at));
+        ProofResult result = await (kind switch
+        {
+            "OUTCOME" => group.GetOutcomeProofAsync(at),
+            "LOG-EXCERPT" => group.GetLogExcerptAsync(at),
+            _ => group.GetProofAsync(at),
+        });
         return !result.IsGranted ? AdminCommand.Refused(result.Refusal) : AdminCommand.Json(writer =>
         {
             writer.WriteNumber("index", index);

@@ -60,7 +60,8 @@ public sealed record CertifiedEffect(string Key, ReadOnlyMemory<byte> Payload, E
                 return "The certificate has no proof. Open the group with keys.";
             }
 
-            if (!shared.Key.TryVerify(keys, out VerifiedCommit? commit, out string? error))
+            // Proofs of earlier releases have no outcome. It would add nothing, since applying checks no hash.
+            if (!shared.Key.TryVerifyInclusion(keys, out VerifiedCommit? commit, out string? error))
             {
                 return error;
             }

@@ -39,7 +39,7 @@ internal sealed class GroupLog(ClusterId cluster, Group group) : IOutboxLog
         // Only a request for a proof reveals whether the group has keys. Without them it is refused at once.
         if (!_hasKeys)
         {
-            ProofResult probe = await group.GetProofAsync(new(group.Number, 0, 0, 1), cancellationToken)
+            ProofResult probe = await group.GetLogExcerptAsync(new(group.Number, 0, 0, 1), cancellationToken)
                 .ConfigureAwait(false);
             if (probe.Refusal.Code == RefusalCode.NoKeys)
             {

@@ -92,7 +92,7 @@ internal static class ByzantineSimulator
             (ulong index, ulong value) = world.History.Entries[^1];
             requested[index] = value;
             _ = world.Clients.WriteAsync(replica);
-            return replica.Group.GetProofAsync(new(1, 0, 0, index)).AsTask();
+            return replica.Group.GetLogExcerptAsync(new(1, 0, 0, index)).AsTask();
         }
 
         Require(world, replica, "a proof", ProveLatestAsync, result =>
@@ -102,7 +102,7 @@ internal static class ByzantineSimulator
                 return replica.Disk.Faults.IsHarmed;
             }
 
-            bool isValid = result.Proof.TryVerify(replica.Keys.Trusted, out VerifiedCommit? commit, out string? error)
+            bool isValid = result.Proof.TryVerifyInclusion(replica.Keys.Trusted, out var commit, out string? error)
                 && requested.TryGetValue(commit.Index, out ulong value)
                 && CommandEnvelope.ValueOf(commit.Command.Span) == value;
             world.Check(isValid, $"false proof: index {commit?.Index}: {error}");

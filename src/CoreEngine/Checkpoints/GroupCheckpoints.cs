@@ -85,7 +85,7 @@ internal sealed class GroupCheckpoints : IGroupStage
 
     /// <summary>Any thread.</summary>
     internal static ValueTask<ProofResult> ProveAsync(
-        GroupRuntime runtime, LineCoordinate coordinate, bool coversOutcome, bool isPrivate, CancellationToken token)
+        GroupRuntime runtime, LineCoordinate coordinate, bool isPrivate, bool mustHaveRun, CancellationToken token)
     {
         if (coordinate.Group != runtime.Id || coordinate.Index == 0)
         {
@@ -101,9 +101,9 @@ internal sealed class GroupCheckpoints : IGroupStage
         }
 
         var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Action start = coversOutcome
-            ? () => signed.Outcomes.Add(coordinate, done, isPrivate)
-            : () => signed.Proofs.Add(coordinate, done, requiresExecution: true);
+        Action start = isPrivate
+            ? () => signed.Outcomes.Add(coordinate, done, mustHaveRun)
+            : () => signed.Proofs.Add(coordinate, done, mustHaveRun);
         runtime.Inbox.Post(start, reason => done.SetResult(new ProofResult(null, reason)));
         return new(done.Task.WaitAsync(token));
     }

@@ -10,7 +10,8 @@ using CoreEngine.Protocol.Checkpoints;
 
 namespace CoreEngine.Checkpoints;
 
-/// <summary>Collects a quorum's signatures of a command's outcome, and adds them to its commit proof.</summary>
+/// <summary>Collects a quorum's signatures of a command and its outcome. They replace the other commands and the
+/// path in its commit proof.</summary>
 /// <remarks>Both are requested at once, because replicas keep outcomes only briefly.</remarks>
 internal sealed class OutcomeRequests(
     GroupContext group,
@@ -31,7 +32,8 @@ internal sealed class OutcomeRequests(
 
     internal bool IsBusy => _waiting.Count > 0 || signer.Commands.IsBusy;
 
-    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool isPrivate)
+    /// <inheritdoc cref="ProofRequests.Add"/>
+    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool requiresExecution)
     {
         if (_waiting.Count == WaitersMax)
         {
@@ -40,7 +42,11 @@ internal sealed class OutcomeRequests(
         }
 
         long deadlineNs = group.Shard.Now + group.Shard.ProposalTimeoutNs;
-        _waiting.Add(new Request(coordinate, done, deadlineNs) { Commit = Prove(coordinate), IsPrivate = isPrivate });
+        _waiting.Add(new Request(coordinate, done, deadlineNs)
+        {
+            Commit = Prove(coordinate, requiresExecution),
+            RequiresExecution = requiresExecution,
+        });
     }
 
     internal ReceiveResult Receive(uint from, ReadOnlySpan<byte> answer)
@@ -57,7 +63,7 @@ internal sealed class OutcomeRequests(
         foreach (Request request in _collecting)
         {
             KeyRing ring = request.Tally!.Ring;
-            if ((request.Coordinate.Index, request.IsPrivate, ring.Epoch) == (index, isPrivate, epoch)
+            if (isPrivate && (request.Coordinate.Index, ring.Epoch) == (index, epoch)
                 && ring.IndexOf(from) is >= 0 and int member)
             {
                 request.Tally.Add(member, signature);
@@ -99,10 +105,10 @@ internal sealed class OutcomeRequests(
         signer.Commands.Stop();
     }
 
-    private Task<ProofResult> Prove(LineCoordinate coordinate)
+    private Task<ProofResult> Prove(LineCoordinate coordinate, bool requiresExecution)
     {
         var commit = new TaskCompletionSource<ProofResult>();
-        proofs.Add(coordinate, commit, requiresExecution: false);
+        proofs.Add(coordinate, commit, requiresExecution);
         return commit.Task;
     }
 
@@ -110,12 +116,13 @@ internal sealed class OutcomeRequests(
     /// </summary>
     private bool TryProveRepeat(Request request)
     {
-        if (group.Shard.Now >= request.DeadlineNs || log.FindRepeat(request.Coordinate) is not { } repeat)
+        if (request.RequiresExecution || group.Shard.Now >= request.DeadlineNs
+            || log.FindRepeat(request.Coordinate) is not { } repeat)
         {
             return false;
         }
 
-        (request.Coordinate, request.Tally, request.Commit) = (repeat, null, Prove(repeat));
+        (request.Coordinate, request.Tally, request.Commit) = (repeat, null, Prove(repeat, requiresExecution: false));
         group.Shard.TurnAgain = true;
         return true;
     }
@@ -134,12 +141,11 @@ internal sealed class OutcomeRequests(
             if (content.Certificate.Chain.Scope == tally.Ring.Scope
                 && Digest.Of(content.Certificate.Chain.Newest) == tally.Ring.Digest)
             {
-                content = request.IsPrivate ? content.ToPrivate() : content;
-                return new ProofResult(new CommitProof(content with { Outcome = tally.Certify() }), default);
+                return new ProofResult(new CommitProof(content.ToPrivate() with { Outcome = tally.Certify() }), default);
             }
 
             // The signers changed between the two halves of the proof.
-            (request.Tally, request.Commit) = (null, Prove(request.Coordinate));
+            (request.Tally, request.Commit) = (null, Prove(request.Coordinate, request.RequiresExecution));
         }
 
         return Collect(request, isLate: commit is not null && group.Shard.Now >= request.DeadlineNs) is { } refusal
@@ -168,14 +174,13 @@ internal sealed class OutcomeRequests(
         _ = _collecting.Remove(request);
         request.Tally = null;
         ulong index = request.Coordinate.Index;
-        Digest? command = null;
-        if (_collecting.Count == CollectingMax || (request.IsPrivate && !signer.Commands.TryGet(index, out command)))
+        if (_collecting.Count == CollectingMax || !signer.Commands.TryGet(index, out Digest? command))
         {
             return true;
         }
 
         ReadOnlySpan<byte> outcome = log.Find(index);
-        if (outcome.IsEmpty || (request.IsPrivate && command is null))
+        if (outcome.IsEmpty || command is null)
         {
             return false;
         }
@@ -205,7 +210,7 @@ internal sealed class OutcomeRequests(
         request.AskAtNs = group.Shard.Now + request.RetryNs;
         outbox.WakeAt(request.AskAtNs);
         KeyRing ring = request.Tally!.Ring;
-        ReadOnlySpan<byte> query = OutcomeSigner.Encode(ring.Epoch, request.Coordinate.Index, request.IsPrivate);
+        ReadOnlySpan<byte> query = OutcomeSigner.Encode(ring.Epoch, request.Coordinate.Index, isPrivate: true);
         for (int member = 0; member < ring.Count; member++)
         {
             if (!request.Tally.HasAnswered(member))
@@ -226,7 +231,7 @@ internal sealed class OutcomeRequests(
         /// <summary>The proof without the outcome.</summary>
         internal required Task<ProofResult> Commit { get; set; }
 
-        internal bool IsPrivate { get; init; }
+        internal bool RequiresExecution { get; init; }
 
         internal OutcomeTally? Tally { get; set; }
 

@@ -154,6 +154,9 @@ public sealed class SignedServerTests : IDisposable
         Verify(await File.ReadAllBytesAsync(_directory.Sub("proof")), "theirs");
         await AdminAsync(replica, "proof", "--outcome", "--out", _directory.Sub("outcome"));
         Assert.NotNull(Verify(await File.ReadAllBytesAsync(_directory.Sub("outcome")), "theirs").Outcome);
+        await AdminAsync(replica, "proof", "--log-excerpt", "--out", _directory.Sub("excerpt"));
+        Assert.Contains("mine", await File.ReadAllTextAsync(_directory.Sub("excerpt")), StringComparison.Ordinal);
+        Assert.DoesNotContain("mine", await File.ReadAllTextAsync(_directory.Sub("proof")), StringComparison.Ordinal);
         Assert.Matches("^ERR .*positive", await CallAsync(replica, "CE.ADMIN", "PROOF", "-1"));
 
         // A new connection reuses the state of a closed one, but not its last write.

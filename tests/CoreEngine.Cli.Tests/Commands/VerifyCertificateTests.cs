@@ -17,7 +17,7 @@ public sealed class VerifyCertificateTests
         string export = scratch.Sub("out");
         string file = Path.Combine(keys, "write.proof");
         Assert.Equal(0, await Program.Main(["keys", "--dir", keys]));
-        byte[] proof = await ProveAsync(keys);
+        (byte[] proof, byte[] excerpt) = await ProveAsync(keys);
         await File.WriteAllBytesAsync(file, proof);
         Task<int> VerifyAsync(params string[] rest) =>
             Program.Main(["verify-certificate", file, "--keys", .. rest]);
@@ -25,11 +25,13 @@ public sealed class VerifyCertificateTests
         Assert.Equal(0, await VerifyAsync(keys, "--export", export));
         Assert.Equal("pay alice", await File.ReadAllTextAsync(Path.Combine(export, "command.bin")));
         Assert.Empty(await File.ReadAllBytesAsync(Path.Combine(export, "reply.bin")));
-        await File.WriteAllBytesAsync(file, (CommitProof.Parse(proof).Content with { Outcome = null }).ToBytes());
-        Assert.Equal(0, await VerifyAsync(keys, "--export", export));
+        await File.WriteAllBytesAsync(file, excerpt);
+        Assert.Equal(1, await VerifyAsync(keys));
+        Assert.Equal(0, await VerifyAsync(keys, "--inclusion-only", "--export", export));
         Assert.False(File.Exists(Path.Combine(export, "reply.bin")));
         Assert.Equal(0, await OpenSslAsync(keys, export, "checkpoint.bin"));
         Assert.Equal(1, await OpenSslAsync(keys, export, "command.bin"));
+        await File.WriteAllBytesAsync(file, proof);
         Assert.Equal(0, await VerifyAsync(Directory.GetFiles(keys, "replica-*.pub")));
         Assert.Equal(1, await VerifyAsync(Path.Combine(keys, "replica-1.pub")));
         Assert.Equal(2, await VerifyAsync(Path.Combine(keys, "missing")));
@@ -42,7 +44,7 @@ public sealed class VerifyCertificateTests
         Assert.Equal(2, await VerifyAsync(keys));
     }
 
-    private static async Task<byte[]> ProveAsync(string keys)
+    private static async Task<(byte[] Proof, byte[] Excerpt)> ProveAsync(string keys)
     {
         await using var cluster = new DiskCluster(4);
         foreach (uint id in cluster.Replicas)
@@ -56,10 +58,11 @@ public sealed class VerifyCertificateTests
         while (true)
         {
             if (await group.ProposeAsync("pay alice"u8, cluster.Timeout) is { Outcome: Outcome.Committed } receipt
-                && await group.GetOutcomeProofAsync(receipt.Coordinate)
-                    is { IsGranted: true, Proof: { Content.Threshold: not [] } proof })
+                && await group.GetProofAsync(receipt.Coordinate) is { IsGranted: true, Proof: { } proof }
+                && await group.GetLogExcerptAsync(receipt.Coordinate)
+                    is { IsGranted: true, Proof: { Content.Threshold: not [] } excerpt })
             {
-                return proof.ToBytes();
+                return (proof.ToBytes(), excerpt.ToBytes());
             }
         }
     }

@@ -42,8 +42,8 @@ public sealed class OutcomeTests
         Assert.False(proof.TryVerifyOutcome(keys, id with { Low = ~id.Low }, 1, "pay 1"u8, out _, out error));
         Assert.StartsWith($"The proof is from cluster {id},", error, StringComparison.Ordinal);
 
-        var plain = new CommitProof(proof.Content with { Outcome = null });
-        Assert.True(plain.TryVerify(keys, out VerifiedCommit? commit, out _));
+        CommitProof plain = (await SettleAsync(cluster, () => cluster[3].GetLogExcerptAsync(paid.Coordinate))).Proof!;
+        Assert.True(plain.TryVerifyInclusion(keys, out VerifiedCommit? commit, out _));
         Assert.Null(commit.Outcome);
         Assert.False(plain.TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 1"u8, out _, out _));
 
@@ -67,22 +67,23 @@ public sealed class OutcomeTests
     [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_private_proof_reveals_no_other_command_and_covers_its_own(bool isByzantine)
+    public async Task A_proof_reveals_no_other_command_and_covers_its_own(bool isByzantine)
     {
         await using SignedCluster cluster = Create(isByzantine);
         await cluster.StartAsync(1, 2, 3, 4);
         (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
         _ = await cluster.RetryAsync(() => cluster[1].ProposeAsync("secret"u8), it => it.Outcome == Outcome.Committed);
         LineCoordinate paid = (await CommitAsync(cluster, "pay 1"u8.ToArray())).Coordinate;
-        CommitProof open = await ProveAsync(cluster, 3, paid);
-        byte[] bytes = (await SettleAsync(cluster, () => cluster[3].GetPrivateProofAsync(paid))).Proof!.ToBytes();
+        CommitProof open = (await SettleAsync(cluster, () => cluster[3].GetLogExcerptAsync(paid))).Proof!;
+        byte[] bytes = (await SettleAsync(cluster, () => cluster[3].GetProofAsync(paid))).Proof!.ToBytes();
+        Assert.True((await ProveAsync(cluster, 3, paid)).ToBytes().AsSpan().IndexOf("secret"u8) < 0);
         Assert.True(open.ToBytes().AsSpan().IndexOf("secret"u8) >= 0);
         Assert.True(bytes.AsSpan().IndexOf("secret"u8) < 0);
         Assert.True(CommitProof.Parse(bytes).TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 1"u8, out _, out _));
 
         bytes[bytes.AsSpan().IndexOf("pay 1"u8)] ^= 1;
         Assert.False(CommitProof.Parse(bytes).TryVerify(keys, out _, out _));
-        Assert.False(new CommitProof(open.Content.ToPrivate()).TryVerify(keys, out _, out _));
+        Assert.False(new CommitProof(open.Content.ToPrivate()).TryVerifyInclusion(keys, out _, out _));
     }
 
     [SimulatedFact]
@@ -103,6 +104,13 @@ public sealed class OutcomeTests
         Assert.False(rejected.TryVerifyReply(keys, id, 1, "-1"u8, "negative"u8, out _, out _));
         Assert.False(rejected.TryVerify(keys, out _, out error));
         Assert.Contains("Rejected (negative)", error, StringComparison.Ordinal);
+
+        // A lying replica answers with a proof that has no outcome.
+        LineCoordinate at = new(1, 0, 0, commit.Index);
+        CommitProof silent = (await SettleAsync(cluster, () => cluster[3].GetLogExcerptAsync(at))).Proof!;
+        Assert.True(silent.TryVerifyInclusion(keys, out _, out error), error);
+        Assert.False(silent.TryVerify(keys, out _, out error));
+        Assert.StartsWith("The proof has no outcome", error, StringComparison.Ordinal);
 
         // Another replica than the proposer proves it, so the verdict comes from replicas where nobody waited.
         async Task<CommitProof> RunAsync(long command, CommandStatus expected)
@@ -127,7 +135,7 @@ public sealed class OutcomeTests
         ProofResult own = await SettleAsync(cluster, () => cluster[4].GetOutcomeProofAsync(receipt.Coordinate));
         Assert.Equal(RefusalCode.OutcomesDiffer, own.Refusal.Code);
         Assert.InRange(own.Refusal.Second, 1UL, 3UL);
-        Assert.NotNull((await SettleAsync(cluster, () => cluster[4].GetProofAsync(receipt.Coordinate))).Proof);
+        Assert.NotNull((await SettleAsync(cluster, () => cluster[4].GetLogExcerptAsync(receipt.Coordinate))).Proof);
     }
 
     [SimulatedFact]
@@ -178,6 +186,8 @@ public sealed class OutcomeTests
             proof => proof.TryVerifyReply(keys, id, 1, [2], [2], out VerifiedCommit? commit, out _)
                 && commit.Members.Contains(rotated));
         ProofResult old = await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(before.Coordinate));
+        Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
+        old = await SettleAsync(cluster, () => cluster[1].GetProofAsync(before.Coordinate));
         Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
     }
 

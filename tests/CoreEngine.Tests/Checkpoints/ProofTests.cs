@@ -56,7 +56,7 @@ public sealed class ProofTests
         await cluster.StopAsync(4);
 
         ProofResult result = await cluster.RetryAsync(
-            () => cluster[2].GetProofAsync(receipt.Coordinate),
+            () => cluster[2].GetLogExcerptAsync(receipt.Coordinate),
             result => result.IsGranted && Verify(result.Proof.ToBytes(), keys)!.Threshold is { IsKeyTrusted: true });
 
         byte[] bytes = result.Proof!.ToBytes();
@@ -102,7 +102,8 @@ public sealed class ProofTests
 
         TrustedKeys current = Ed25519Keys.Trust([.. members.Select(id => cluster.Keys(id).Member)]);
         Assert.Equal(Command(9), Verify(result.Proof!.ToBytes(), current)!.Command.ToArray());
-        Assert.Equal(RefusalCode.ProofUnavailable, (await cluster[7].GetProofAsync(first.Coordinate)).Refusal.Code);
+        result = await cluster[7].GetLogExcerptAsync(first.Coordinate);
+        Assert.Equal(RefusalCode.ProofUnavailable, result.Refusal.Code);
     }
 
     [Fact]
@@ -113,7 +114,7 @@ public sealed class ProofTests
         cluster.ChangeGroup = (_, _) => GroupOptions.Raft();
         await cluster.StartAsync(1, 2, 3, 4);
         Receipt unsigned = await cluster.CommitAsync(cluster[2], 1);
-        Assert.Equal(RefusalCode.NoKeys, (await cluster[2].GetProofAsync(unsigned.Coordinate)).Refusal.Code);
+        Assert.Equal(RefusalCode.NoKeys, (await cluster[2].GetLogExcerptAsync(unsigned.Coordinate)).Refusal.Code);
         Assert.True((await cluster[2].SnapshotAsync()).IsTaken);
 
         cluster.ChangeGroup = (id, _) => GroupOptions.Raft(cluster.Keys(id));
@@ -130,7 +131,8 @@ public sealed class ProofTests
             async () => await cluster[2].GetProofAsync((await cluster.CommitAsync(cluster[3], head++)).Coordinate),
             result => result is { IsGranted: true, Proof: { } proof }
                 && Verify(proof.ToBytes(), cluster.Keys(1).Trusted)!.Members.Contains(rotated));
-        Assert.Equal(RefusalCode.ProofUnavailable, (await cluster[2].GetProofAsync(unsigned.Coordinate)).Refusal.Code);
+        ProofResult early = await cluster[2].GetLogExcerptAsync(unsigned.Coordinate);
+        Assert.Equal(RefusalCode.ProofUnavailable, early.Refusal.Code);
     }
 
     [SimulatedFact]
@@ -145,7 +147,7 @@ public sealed class ProofTests
 
         TrustedKeys survivor = Ed25519Keys.Trust([cluster.Keys(1).Member]);
         ProofResult result = await cluster.RetryAsync(
-            () => cluster[1].GetProofAsync(receipt.Coordinate),
+            () => cluster[1].GetLogExcerptAsync(receipt.Coordinate),
             result => result.IsGranted && Verify(result.Proof.ToBytes(), survivor) is not null);
         Assert.Null(Verify(result.Proof!.ToBytes(), cluster.Keys(1).Trusted));
     }
@@ -248,7 +250,7 @@ public sealed class ProofTests
         LineCoordinate coordinate = receipt.Coordinate;
         await cluster[at].WaitAsync(Frontier.Applied, coordinate.Index, cluster.Timeout);
         ProofResult result = await cluster.RetryAsync(
-            () => cluster[at].GetProofAsync(coordinate),
+            () => cluster[at].GetLogExcerptAsync(coordinate),
             result => result.Refusal.Code != RefusalCode.NoCheckpointQuorum);
         Assert.True(result.IsGranted, result.ToString());
         VerifiedCommit? commit = Verify(result.Proof.ToBytes(), cluster.Keys(1).Trusted);
@@ -263,7 +265,7 @@ public sealed class ProofTests
     {
         try
         {
-            return CommitProof.Parse(bytes).TryVerify(keys, out VerifiedCommit? commit, out _) ? commit : null;
+            return CommitProof.Parse(bytes).TryVerifyInclusion(keys, out var commit, out _) ? commit : null;
         }
         catch (InvalidDataException)
         {

@@ -67,8 +67,8 @@ internal static class Ambient
         source.CancelAfter(delay);
     }
 
-    /// <summary>For IDs and seeds. A simulation makes them predictable, so keys and nonces must not come from here.
-    /// </summary>
+    /// <summary>For IDs and seeds. They are cryptographically random, but a simulation makes them predictable. So the
+    /// keys and nonces of signatures must not come from here.</summary>
     internal static void FillRandom(Span<byte> bytes)
     {
         if (_simulation is { } simulation)

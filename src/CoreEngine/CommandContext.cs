@@ -34,7 +34,7 @@ public readonly record struct CommandContext(ulong Index, ulong Term, ulong Stam
     public static CommandContext At(DateTimeOffset time) => new(1, 1, (ulong)time.ToUnixTimeMilliseconds() << 16);
 
     /// <summary>Returns another GUID at each call, the same on every replica and in every replay. Use it in place of
-    /// <c>Guid.NewGuid</c>. It is predictable, so do not use it as a secret.</summary>
+    /// <c>Guid.NewGuid</c>. It cannot be predicted, unless the application has made this context itself.</summary>
     /// <inheritdoc cref="Random" path="/exception"/>
     public Guid NewGuid() => Random.NextGuid();
 

@@ -4,8 +4,8 @@ using System.Security.Cryptography;
 
 namespace CoreEngine;
 
-/// <summary>Random values that are derived from a command's log entry, and so are equal on every replica and in every
-/// replay. Anyone who knows the entry can predict them, so put secrets in the command.</summary>
+/// <summary>Random values that are derived from the group's secret and a command's log entry. They are equal on every
+/// replica and in every replay, and cannot be predicted without the group's data.</summary>
 /// <remarks>Get it from <see cref="CommandContext.Random"/>, and use it only while that command is applied. It is not
 /// thread-safe. The algorithm is a stored format: see docs/internals/storage-format.md.</remarks>
 public sealed class CommandRandom
@@ -13,6 +13,9 @@ public sealed class CommandRandom
     private const int BlockBytes = SHA256.HashSizeInBytes;
 
     private (ulong Group, ulong Index, ulong Term, ulong Stamp) _seed;
+
+    /// <summary>Null before the group has one, and in a context that the application has made.</summary>
+    private byte[]? _secret;
 
     /// <summary>How many blocks the command has used.</summary>
     private ulong _blocks;
@@ -55,7 +58,7 @@ public sealed class CommandRandom
         while (!buffer.IsEmpty)
         {
             BinaryPrimitives.WriteUInt64LittleEndian(input[32..], _blocks++);
-            _ = SHA256.HashData(input, block);
+            _ = _secret is null ? SHA256.HashData(input, block) : HMACSHA256.HashData(_secret, input, block);
             int length = int.Min(buffer.Length, BlockBytes);
             block[..length].CopyTo(buffer);
             buffer = buffer[length..];
@@ -73,9 +76,9 @@ public sealed class CommandRandom
     }
 
     /// <summary>Begins the sequence of an entry. A state machine reuses one instance for all its commands.</summary>
-    internal CommandRandom Start(ulong group, ulong index, ulong term, ulong stamp)
+    internal CommandRandom Start(ulong group, ulong index, ulong term, ulong stamp, byte[]? secret = null)
     {
-        (_seed, _blocks) = ((group, index, term, stamp), 0);
+        (_seed, _secret, _blocks) = ((group, index, term, stamp), secret, 0);
         return this;
     }
 

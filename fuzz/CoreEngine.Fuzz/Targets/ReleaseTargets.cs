@@ -19,6 +19,7 @@ internal static class ReleaseTargets
         new(ReleaseAction.Raise, 1, Value: 2),
         new(ReleaseAction.Compare, 2),
         new(ReleaseAction.Report, 1, Basis: 5, Value: 3) { Report = new(3, 1, 4, IsConclusive: true) },
+        new(ReleaseAction.SetSecret, 1) { Secret = new byte[ReleaseEntry.SecretBytes] },
     ];
 
     internal static IEnumerable<Target> List =>

@@ -85,13 +85,16 @@ internal static class LogFormat
     /// <summary>A HotStuff group's log may start a new chain of signers, which 0.2.0 would ignore.</summary>
     internal const uint RestartedSigners = 16384;
 
+    /// <summary>A HotStuff group has a secret, without which 0.6.0 would replay its commands differently.</summary>
+    internal const uint GroupSecrets = 65536;
+
     /// <summary>Entries may be stored as <see cref="BlockReferences"/>. Durable before the first one is.</summary>
     internal const uint ReferringEntries = 4096;
 
     /// <summary>The features that are marked only once they are used.</summary>
     internal const uint IncompatibleOnUse =
         ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots | RevisedDocuments
-        | RestartedSigners | ReferringEntries;
+        | RestartedSigners | ReferringEntries | GroupSecrets;
 
     private const string SegmentPrefix = "seg-";
 

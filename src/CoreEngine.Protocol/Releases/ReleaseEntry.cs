@@ -32,16 +32,23 @@ internal enum ReleaseAction : byte
 
     /// <summary>HotStuff snapshots differed, so the next ones sort dictionaries and sets.</summary>
     Sort,
+
+    /// <summary>Body: the group's secret, from which commands derive their random values.</summary>
+    SetSecret,
 }
 
 /// <summary>The payload of session control 7. Builds that do not know it ignore it.</summary>
 internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Basis = 0, int Value = 0)
 {
+    internal const int SecretBytes = 32;
+
     internal static readonly EntryIdentity Identity = EntryIdentity.OfControl(SessionControl.Release, 0, 0);
 
     internal Release? Release { get; init; }
 
     internal StateReport? Report { get; init; }
+
+    internal byte[]? Secret { get; init; }
 
     /// <summary>Whether a record is such an entry, valid or not.</summary>
     internal static bool IsIn(ReadOnlySpan<byte> record, out Entry entry)
@@ -56,12 +63,13 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
     internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
     {
         var reader = new FieldReader(payload);
-        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.Sort);
+        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.SetSecret);
         var entry = new ReleaseEntry(
             action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
         {
             Release = action == ReleaseAction.Announce ? Release.Read(ref reader) : null,
             Report = action == ReleaseAction.Report ? StateReport.Read(ref reader) : null,
+            Secret = action == ReleaseAction.SetSecret ? reader.Fixed(SecretBytes).ToArray() : null,
         };
         return reader.IsComplete ? entry : null;
     }
@@ -75,6 +83,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
         target.Varint((ulong)Value);
         Release?.Write(target);
         Report?.Write(target);
+        target.Raw(Secret);
         return target.Written;
     }
 }
@@ -92,7 +101,16 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
     /// announcement with another field, but keeps this one in its ledger and snapshots.</summary>
     private const ulong EngineTag = 0xCE51_0004;
 
+    /// <summary>Twelve bits of <see cref="Build"/> and twelve of <see cref="BootId"/>, where 0.6.0 has random ones.
+    /// HotStuff has no feature levels, and a new field would make snapshots differ from that release's.</summary>
+    private const uint SecretsMark = 0xCE8;
+    private const uint MarkMask = 0xFFF;
+
     internal bool IsTagged => Build >> 32 == EngineTag;
+
+    /// <summary>HotStuff: the replica supports what <see cref="FeatureLevels.Secrets"/> adds.</summary>
+    internal bool SupportsSecrets =>
+        IsTagged && (Build & MarkMask) == SecretsMark && (BootId & MarkMask) == SecretsMark;
 
     internal static ulong Tag(ulong hash) => (EngineTag << 32) | (hash & uint.MaxValue);
 
@@ -101,6 +119,9 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
         (int)reader.Number(int.MaxValue),
         BinaryPrimitives.ReadUInt64LittleEndian(reader.Fixed(sizeof(ulong))),
         reader.Bytes(ShapeBytesMax).ToArray());
+
+    internal Release WithSecrets() =>
+        this with { BootId = (BootId & ~MarkMask) | SecretsMark, Build = (Build & ~(ulong)MarkMask) | SecretsMark };
 
     internal void Write(ByteBuffer target)
     {

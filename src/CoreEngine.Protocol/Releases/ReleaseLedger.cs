@@ -19,6 +19,7 @@ internal sealed record LedgerMember(uint Replica, Release Release, ulong Index, 
 internal sealed class ReleaseLedger
 {
     private const ulong FormatVersion = 1;
+    private const ulong FormatWithSecret = 2;
 
     /// <summary>Beyond this count, former members are dropped, oldest announcement first.</summary>
     private const int MembersMax = Limits.ReplicasMax;
@@ -53,6 +54,9 @@ internal sealed class ReleaseLedger
     /// <summary>The first command shape that was announced in strict mode.</summary>
     internal byte[] Baseline { get; private set; } = [];
 
+    /// <summary>The key of the commands' random values. Null until it is set, and never changed after that.</summary>
+    internal byte[]? Secret { get; private set; }
+
     /// <summary>In the order of their announcements.</summary>
     internal IReadOnlyList<LedgerMember> Members => _members;
 
@@ -72,7 +76,7 @@ internal sealed class ReleaseLedger
         }
 
         var reader = new FieldReader(section);
-        bool isKnown = reader.Number() == FormatVersion;
+        ulong format = reader.Number();
         var ledger = new ReleaseLedger
         {
             IsStrict = true,
@@ -84,6 +88,7 @@ internal sealed class ReleaseLedger
             ChangedAt = reader.Number(),
             RepliesKeptAfter = reader.Number(),
             Baseline = reader.Bytes(Release.ShapeBytesMax).ToArray(),
+            Secret = format == FormatWithSecret ? reader.Fixed(ReleaseEntry.SecretBytes).ToArray() : null,
         };
         for (ulong left = reader.Number(MembersMax); left > 0 && reader.IsValid; left--)
         {
@@ -95,10 +100,15 @@ internal sealed class ReleaseLedger
                 reader.Flag() ? StateReport.Read(ref reader) : null));
         }
 
-        return isKnown && reader.IsComplete ? ledger : null;
+        return format is FormatVersion or FormatWithSecret && reader.IsComplete ? ledger : null;
     }
 
     internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;
+
+    /// <summary>HotStuff: whether the latest announcement of each of these members says that it can keep a secret.
+    /// </summary>
+    internal bool SupportsSecrets(uint[] current) =>
+        current is not [] && Array.TrueForAll(current, replica => Find(replica)?.Release.SupportsSecrets == true);
 
     /// <summary>Announces a later engine for a former member that ran 0.3.0, if all current ones have announced one.
     /// If it returns, it finds another boot ID there and announces itself again.</summary>
@@ -125,6 +135,7 @@ internal sealed class ReleaseLedger
         ReleaseAction.Report => entry.Basis == ComparedAt && ComparedAt != 0 && Find(entry.Replica) is { Report: null },
         ReleaseAction.OmitReplies => CanOmitReplies,
         ReleaseAction.Sort => CanSort,
+        ReleaseAction.SetSecret => IsStrict && Secret is null,
         _ => true,
     };
 
@@ -159,6 +170,9 @@ internal sealed class ReleaseLedger
             case ReleaseAction.Sort:
                 IsSorted = true;
                 break;
+            case ReleaseAction.SetSecret:
+                Secret = entry.Secret;
+                break;
             case ReleaseAction.Report:
                 _members[PositionOf(entry.Replica)] = Find(entry.Replica)! with { Report = entry.Report };
                 IsUnverified &= !IsUnanimous(entry.Report!, entry.Value);
@@ -181,8 +195,8 @@ internal sealed class ReleaseLedger
         var target = new ByteBuffer();
         ReadOnlySpan<ulong> fields =
         [
-            FormatVersion, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version,
-            RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter,
+            Secret is null ? FormatVersion : FormatWithSecret, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0,
+            (ulong)Version, RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter,
         ];
         foreach (ulong field in fields)
         {
@@ -190,6 +204,7 @@ internal sealed class ReleaseLedger
         }
 
         target.Bytes(Baseline);
+        target.Raw(Secret);
         target.Varint((ulong)_members.Count);
         foreach (LedgerMember member in _members)
         {

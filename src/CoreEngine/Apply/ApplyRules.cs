@@ -7,6 +7,9 @@ namespace CoreEngine.Apply;
 /// <param name="NeedsEqualSnapshots">A quorum signs each snapshot, and the order of insertion has differed.</param>
 internal readonly record struct ApplyRules(bool IsStrict, int Version, bool NeedsEqualSnapshots)
 {
+    /// <summary>The key of the commands' random values. Without one, they follow from the log entry alone.</summary>
+    internal byte[]? Secret { get; init; }
+
     /// <summary>A member runs 0.3.0, so SQL must have the effect that it has there.</summary>
     internal bool KeepsOldSql { get; init; }
 

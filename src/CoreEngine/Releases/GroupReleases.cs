@@ -43,7 +43,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             text => group.Report(LogEvent.CommandFailed, text), _skipped.TrySkip, group.Options.ProposalsMax);
         machine.WarnOfUncheckedFields(text => group.Report(LogEvent.FieldsUnchecked, text));
         _outbox = new ReleaseOutbox(group, runtime.Driver);
-        _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
+        _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose, AcceptsSecret);
         _comparison = new StateComparison(group, _outbox, replay);
         var last = new StopSnapshot(group, runtime.Snapshots, machine, _comparison);
         runtime.DelaysStop = _applier.Store is not null ? null : () => last.DelaysStop(
@@ -258,7 +258,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             return false;
         }
 
-        _runtime.Driver.RequestLevel(FeatureLevels.Releases);
+        _runtime.Driver.RequestLevel(FeatureLevels.Secrets);
         _rebuilds.Step(_ledger);
         if (_group.Pause is { } pause)
         {
@@ -348,10 +348,15 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         || (_ledger.FindRetirement(_runtime.Snapshots.Signed!.Signers) is { } due
             && due.ToBytes().SequenceEqual(entry.ToBytes()));
 
+    /// <summary>A faulty HotStuff member must not set a secret that an honest one would ignore.</summary>
+    private bool AcceptsSecret() =>
+        _group.Options.Protocol.TrustsPeers || _ledger.SupportsSecrets(_runtime.Snapshots.Signed!.Signers);
+
     /// <returns>False if the replica has paused or stopped, and must not apply the entry.</returns>
     private bool TryExecute(in Entry record, ulong index, ulong term)
     {
         if (ReleaseEntry.Read(record.Payload) is not { } entry || !_ledger.Accepts(entry)
+            || (entry.Action == ReleaseAction.SetSecret && !AcceptsSecret())
             || (entry.Replica != record.Origin.Replica && !MayAnyonePropose(entry)))
         {
             return true;
@@ -469,12 +474,13 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     {
         _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted)
         {
+            Secret = _ledger.Secret,
             KeepsOldSql = _ledger.MayHaveOldEngine,
             SortsReplies = !_ledger.MayHaveOldEngine && _group.Options.Keys is not null,
             HasUnsignedReplies = _group.Options.Keys is null,
             SignsSnapshots = _group.Options.Protocol.CertifiesSnapshots,
         };
-        _applier.Sessions.IsStrict = _ledger.IsStrict;
+        (_applier.Sessions.IsStrict, _applier.Sessions.StartsKeyClock) = (_ledger.IsStrict, _ledger.Secret is not null);
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
         _negotiation.LedgerChanged(_ledger);
         WakeUp();

@@ -3,6 +3,7 @@ using System.Linq;
 using System.Text;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Releases;
@@ -11,11 +12,11 @@ using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Releases;
 
-/// <summary>Announces this replica's release, proposes strict mode and higher versions once every member is ready for
-/// them, and opens the gate for typed calls.</summary>
+/// <summary>Announces this replica's release, proposes strict mode, the secret and higher versions once every member
+/// is ready for them, and opens the gate for typed calls.</summary>
 internal sealed class ReleaseNegotiation(
     GroupContext group, IReleasedMachine machine, CommandGate gate, ReleaseOutbox outbox,
-    Func<ReleaseEntry, bool> mayPropose)
+    Func<ReleaseEntry, bool> mayPropose, Func<bool> acceptsSecret)
 {
     private readonly ShardContext _shard = group.Shard;
     private readonly Release _own = Describe(group, machine, gate);
@@ -41,6 +42,9 @@ internal sealed class ReleaseNegotiation(
     /// <summary>Every other member has announced itself after <see cref="_confirmAfter"/>.</summary>
     private bool _areOthersRunning;
 
+    /// <summary>Every member supports secrets, and the group has none yet.</summary>
+    private bool _lacksSecret;
+
     /// <summary>The entry for a removed replica that ran 0.3.0, once no member does.</summary>
     private ReleaseEntry? _retirement;
 
@@ -59,6 +63,8 @@ internal sealed class ReleaseNegotiation(
     /// <summary>The highest version that this replica lets the group enter.</summary>
     internal int Version => _own.Version;
 
+    private bool NeedsSecret => _lacksSecret && acceptsSecret();
+
     /// <summary>The ledger's announcements or mode have changed.</summary>
     internal void LedgerChanged(ReleaseLedger ledger)
     {
@@ -69,6 +75,10 @@ internal sealed class ReleaseNegotiation(
             .Where(shape => !shape.AsSpan().SequenceEqual(_own.Shape) && _shape is not null)
             .Select(shape => EnumNumbers.FindChange(_shape, shape)).OfType<string>().FirstOrDefault();
         _isChanged = true;
+        if (ledger.Secret is not null && !group.Options.Protocol.HasFeatureLevels)
+        {
+            _shard.Log.RequireFeature(LogFormat.GroupSecrets);
+        }
     }
 
     /// <summary>A new announcement tells the other members that the rebuild is over.</summary>
@@ -125,7 +135,10 @@ internal sealed class ReleaseNegotiation(
         Type type = machine.GetType();
         byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
         int version = int.Min(machine.Version, group.Options.MaxApplicationVersion ?? int.MaxValue);
-        return new(group.BootId, version, Release.Tag(Digest.Of(build).First), shape);
+        Release release = new(group.BootId, version, Release.Tag(Digest.Of(build).First), shape);
+        return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.MaxFeatureLevel < FeatureLevels.Secrets
+            ? release
+            : release.WithSecrets();
     }
 
     private void ReadMembers(ReleaseLedger ledger)
@@ -143,6 +156,9 @@ internal sealed class ReleaseNegotiation(
             : -1;
         TrackStarts(known);
         _retirement = ledger.FindRetirement(Members);
+        _lacksSecret = ledger.Secret is null && (group.Options.Protocol.HasFeatureLevels
+            ? _configuration.Level >= FeatureLevels.Secrets
+            : ledger.SupportsSecrets(Members));
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
@@ -181,7 +197,8 @@ internal sealed class ReleaseNegotiation(
 
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>
     private bool IsAdvancing(ReleaseLedger ledger, bool hasData) =>
-        ledger.IsStrict ? !IsAnnounced || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData))
+        ledger.IsStrict
+            ? !IsAnnounced || NeedsSecret || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData))
         : group.Options.Protocol.HasFeatureLevels ? group.Configuration.Level >= FeatureLevels.Releases
         : _commonVersion >= 0;
 
@@ -197,12 +214,28 @@ internal sealed class ReleaseNegotiation(
         {
             outbox.Propose(new(ReleaseAction.Activate, _shard.Replica, Value: hasData ? 1 : 0));
         }
+        else if (ledger.IsStrict && NeedsSecret)
+        {
+            // Before the version rises, because a migration may draw random values.
+            ProposeSecret();
+        }
         else if (ledger.IsStrict && outbox.IsDue(ReleaseAction.Raise, ledger.RaisedAt))
         {
             outbox.Propose(new(ReleaseAction.Raise, _shard.Replica, ledger.RaisedAt, _commonVersion));
         }
 
         return false;
+    }
+
+    /// <summary>Each member proposes its own, and the first in the log counts.</summary>
+    private void ProposeSecret()
+    {
+        if (outbox.IsDue(ReleaseAction.SetSecret, 0))
+        {
+            byte[] secret = new byte[ReleaseEntry.SecretBytes];
+            Ambient.FillRandom(secret);
+            outbox.Propose(new(ReleaseAction.SetSecret, _shard.Replica) { Secret = secret });
+        }
     }
 
     /// <returns>True if a higher version waits for the members to show that they are running.</returns>
@@ -219,12 +252,13 @@ internal sealed class ReleaseNegotiation(
 
     private void ReportLaggards(ReleaseLedger ledger)
     {
-        if (!ledger.IsStrict)
+        if (ledger.Secret is null)
         {
             group.Report(
                 LogEvent.ReleaseChanged,
                 "a member is down, runs an older engine or has EngineOptions.FeatureLevel set. Until all have been "
-                + "online without that, commands are applied as in 0.2.0 and the application version stays 0");
+                + "online without that, generated IDs can be predicted"
+                + (ledger.IsStrict ? "" : ", commands are applied as in 0.2.0 and the application version stays 0"));
         }
     }
 

@@ -205,6 +205,9 @@ internal sealed class CommandRunner : IDisposable
         }
     }
 
+    /// <inheritdoc cref="SqlRandom.Secret"/>
+    internal void SetSecret(byte[]? secret) => _hooks?.Functions.Random.Secret = secret;
+
     /// <summary>Keeps the next step of a version rise from drawing the same random numbers again.</summary>
     internal void ContinueEntry() => _hooks?.Functions.ContinuesEntry = !KeepsOldSql;
 

@@ -5,8 +5,6 @@ using System.Globalization;
 using System.Linq;
 using System.Runtime.InteropServices;
 using System.Text;
-using CoreEngine.IO;
-using CoreEngine.Model;
 using static CoreEngine.Sqlite.Sqlite3;
 
 namespace CoreEngine.Sqlite;
@@ -44,9 +42,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private readonly List<GCHandle> _registrations = [];
     private readonly Dictionary<(string Name, int Count), nint> _statements = [];
     private readonly List<(nint Value, string? Text)> _arguments = [];
-    private readonly Prng _queryRandom = new(Ambient.NextRandom());
     private (CommandContext Context, bool IsUtc, int Changes)? _command;
-    private Prng? _commandRandom;
 
     /// <param name="db">The connection.</param>
     /// <param name="builtIn">The functions that SQLite has and the application has not replaced.</param>
@@ -82,12 +78,19 @@ internal sealed unsafe class SqlFunctions : IDisposable
     /// <summary>The next command belongs to the same log entry as the last, and continues its random numbers.</summary>
     internal bool ContinuesEntry { get; set; }
 
+    internal SqlRandom Random { get; } = new();
+
     internal static bool IsReplaced(string name) => ArgumentCounts.ContainsKey(name);
 
     internal void BeginCommand(CommandContext context, bool isUtc)
     {
         _command = (context, isUtc, Api.TotalChanges(_db));
-        (_commandRandom, ContinuesEntry) = (ContinuesEntry ? _commandRandom : null, false);
+        if (!ContinuesEntry)
+        {
+            Random.Start(context);
+        }
+
+        ContinuesEntry = false;
         Impure.Clear();
     }
 
@@ -115,17 +118,14 @@ internal sealed unsafe class SqlFunctions : IDisposable
         (SqlFunctions self, string name) = (Tuple<SqlFunctions, string>)((GCHandle)Api.UserData(call)).Target!;
         try
         {
-            Prng random = self._command?.Context is { } context
-                ? self._commandRandom ??= new(new Prng(context.Index).Next() ^ context.Stamp)
-                : self._queryRandom;
             switch (name)
             {
                 case "random":
                     // Like the original, it never returns the one value for which abs() fails.
-                    Api.ResultInt64(call, long.Max(unchecked((long)random.Next()), -long.MaxValue));
+                    Api.ResultInt64(call, long.Max(unchecked((long)self.NextRandom()), -long.MaxValue));
                     break;
                 case "randomblob":
-                    RandomBlob(call, long.Max(Api.ValueInt64(values[0]), 1), random);
+                    self.RandomBlob(call, long.Max(Api.ValueInt64(values[0]), 1));
                     break;
                 case "total_changes":
                     Api.ResultInt64(call, unchecked(Api.TotalChanges(self._db) - (self._command?.Changes ?? 0)));
@@ -143,7 +143,9 @@ internal sealed unsafe class SqlFunctions : IDisposable
         }
     }
 
-    private static void RandomBlob(nint call, long length, Prng random)
+    private ulong NextRandom() => _command is null ? Random.NextForQuery() : Random.NextForCommand();
+
+    private void RandomBlob(nint call, long length)
     {
         if (length > MaxBlobBytes)
         {
@@ -154,7 +156,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
         byte[] bytes = new byte[length + sizeof(ulong)];
         for (int i = 0; i < length; i += sizeof(ulong))
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(i), random.Next());
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(i), NextRandom());
         }
 
         fixed (byte* blob = bytes)

@@ -154,6 +154,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         _temporary.ProvideIfLost(Connection);
         PrepareConnection();
         Runner.KeepsOldSql = Rules.KeepsOldSql;
+        Runner.SetSecret(Rules.Secret);
         for (ulong digest = RejectionDigest; ; RejectionDigest = digest)
         {
             try

@@ -158,7 +158,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         Term = term,
         Stamp = stamp,
         ApplicationVersion = Rules.Version,
-        Random = _random.Start(_groupId, index, term, stamp),
+        Random = _random.Start(_groupId, index, term, stamp, Rules.Secret),
     };
 
     /// <param name="rejection">If the result is false, the reply, valid until the next command.</param>

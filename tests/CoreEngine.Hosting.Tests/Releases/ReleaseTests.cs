@@ -131,7 +131,7 @@ public partial class ReleaseTests
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
         Group first = await cluster[1].OpenGroupAsync("tally", new Tally(), new() { InitialMembers = [1] });
         _ = await HostCluster.CommitAsync(first.As<Tally>(), new Add("a"));
-        Assert.Equal(FeatureLevels.Releases, first.FeatureLevel);
+        Assert.Equal(FeatureLevels.Secrets, first.FeatureLevel);
         Group second = await cluster[2].OpenGroupAsync("tally", new Tally(), new());
         await UntilAsync(() => second.Members.IsRemoved);
     }

@@ -35,6 +35,15 @@ public sealed partial class CommandRandomTests
     }
 
     [Fact]
+    public void The_algorithm_with_a_secret_is_fixed()
+    {
+        byte[] secret = [.. Enumerable.Range(0, 32).Select(static value => (byte)value)];
+        CommandRandom random = new CommandRandom().Start(group: 3, index: 7, term: 2, stamp: 1UL << 56, secret);
+        Assert.Equal(new Guid("f6309899-16b6-42eb-93db-5881fda6979f"), random.NextGuid());
+        Assert.Equal(new Guid("f0f199d2-55bb-4bb0-94ac-c204f8d795c7"), random.NextGuid());
+    }
+
+    [Fact]
     public void The_generator_is_no_part_of_the_value_of_a_context()
     {
         var context = new CommandContext(1, 2, 3) { ApplicationVersion = 4 };

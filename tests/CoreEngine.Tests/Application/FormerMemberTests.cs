@@ -46,7 +46,10 @@ public sealed class FormerMemberTests
             result => result.Status == CommandStatus.Applied && isDone(result.Reply))).Reply;
         void Announce(uint sender, ulong build)
         {
-            Release release = new(cluster[4].Runtime.Context.BootId, 0, build, []);
+            Release release = new Release(cluster[4].Runtime.Context.BootId, 0, 0, []).WithSecrets() with
+            {
+                Build = build,
+            };
             byte[] entry = [.. new ReleaseEntry(ReleaseAction.Announce, 4) { Release = release }.ToBytes()];
             Assert.True(cluster[sender].Runtime.Queue.TryEnqueue(int.MaxValue, ReleaseEntry.Identity, entry));
         }

@@ -183,6 +183,21 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal(0xE7AAB91ADA43E474UL, replica.Hash());
     }
 
+    /// <summary>The values were computed with another language's HMAC.</summary>
+    [SimulatedFact]
+    public async Task Commands_and_migrations_derive_their_random_numbers_from_the_secret()
+    {
+        const string Draw = "INSERT INTO t VALUES (random(), hex(randomblob(27)))";
+        SqlReplica replica = await _replicas.OpenAsync("CREATE TABLE t (a, b)", migrations: new() { [1] = Draw });
+        replica.Rules = replica.Rules with { Secret = [.. Enumerable.Range(0, 32).Select(static it => (byte)it)] };
+        _ = await replica.SendAsync(Draw);
+        await replica.RaiseAsync(0, 1);
+        Assert.Equal(
+            "-6805808442539512096,66ADD6B6255E8E0690BD8D9437DCB7C7261545B1AFA54D7C708239;"
+            + "-7555877797508012714,0FB4820333A9527F316A69A13B39C3E1C311941BB12145AE88CFE5",
+            replica.Rows("SELECT * FROM t"));
+    }
+
     [SimulatedTheory]
     [InlineData("UPDATE t SET a = 1")]
     [InlineData("UPDATE t SET id = 2")]

@@ -141,7 +141,7 @@ internal sealed class OutcomeRequests(
             if (content.Certificate.Chain.Scope == tally.Ring.Scope
                 && Digest.Of(content.Certificate.Chain.Newest) == tally.Ring.Digest)
             {
-                return new ProofResult(new CommitProof(content.ToPrivate() with { Outcome = tally.Certify() }), default);
+                return new(new CommitProof(content.ToPrivate() with { Outcome = tally.Certify() }), default);
             }
 
             // The signers changed between the two halves of the proof.

@@ -33,7 +33,7 @@ public sealed class DocumentClockTests
         using var script = new Script(new WorldOptions
         {
             Seed = 1,
-            Document = new DocumentOptions { Number = DocumentPart.Number, EventBytes = 1024 },
+            Document = new DocumentOptions { Number = DocumentPart.Number, EventBytes = 1024, Copies = 1 },
         });
         World world = script.World;
         Start(script);

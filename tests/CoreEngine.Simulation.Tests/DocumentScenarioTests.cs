@@ -273,6 +273,7 @@ public sealed class DocumentScenarioTests
         Founders = founders,
         Document = new DocumentOptions
         {
+            Copies = 1,
             Number = DocumentPart.Number,
             ReportEvery = TimeSpan.FromMilliseconds(200),
             RightsLease = Lease,

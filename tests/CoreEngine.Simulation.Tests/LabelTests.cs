@@ -100,7 +100,7 @@ public sealed class LabelTests
         {
             Seed = seed,
             ProposalTimeoutMs = 300,
-            Document = new DocumentOptions { Number = DocumentPart.Number },
+            Document = new DocumentOptions { Number = DocumentPart.Number, Copies = 1 },
         });
 
         private readonly Prng _random = new(seed);

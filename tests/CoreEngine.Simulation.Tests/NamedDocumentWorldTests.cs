@@ -49,6 +49,7 @@ public sealed class NamedDocumentWorldTests
         NamedDocumentsFromNs = FirstUseNs,
         Document = new DocumentOptions
         {
+            Copies = 1,
             Number = DocumentPart.Number,
             ReportEvery = TimeSpan.FromMilliseconds(200),
 

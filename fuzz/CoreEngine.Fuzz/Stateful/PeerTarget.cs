@@ -100,7 +100,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
         if (replica.Document!.Document is { } document)
         {
             DocumentChange change = new DocumentChange().Add(document.Counter("c"), 1).Add(document.Set("s"), "e");
-            Wait(document.CommitAsync(change).AsTask());
+            Wait(document.CommitAsync(change, copies: 1).AsTask());
         }
     }
 

@@ -181,6 +181,24 @@ public sealed class MajorityTests
     }
 
     [SimulatedFact]
+    public async Task A_change_that_is_reapplied_after_a_removal_gets_its_copies()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document[] all = await OpenAsync(cluster, 3, default);
+        int actor = (await all[0].StatusAsync()).Actor;
+        CutOff(cluster, isSilent: false);
+        DocumentReceipt alone = await all[0].Counter("n").AddAsync(5);
+        await ChangeAsync(stop => all[1].Control.RemoveAsync(1, stop), default);
+        Heal(cluster);
+        Assert.Equal(Outcome.LocalOnly, (await all[0].WaitForCopiesAsync(alone)).Outcome);
+
+        await AddAsync(all[1].Control, cluster, 1, default);
+        await UntilAsync(async () => (await all[0].WaitForCopiesAsync(alone)).Outcome == Outcome.Acknowledged);
+        Assert.NotEqual(actor, (await all[0].StatusAsync()).Actor);
+        Assert.Equal(5, (await all[1].Counter("n").ReadAsync()).Value);
+    }
+
+    [SimulatedFact]
     public async Task Rights_are_not_spent_twice_after_a_disk_is_lost()
     {
         const int Seats = 50;

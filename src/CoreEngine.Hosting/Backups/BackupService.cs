@@ -38,6 +38,10 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
     /// <summary>The destination has hung since the last good backup.</summary>
     private volatile bool _hasHung;
 
+    /// <summary>The retries have reached their longest pause. The age alone may never show that, because it begins
+    /// again with each start unless the directory has a good backup.</summary>
+    private volatile bool _keepsFailing;
+
     /// <summary>When the last good backup began, relative to the start. Zero if none is known.</summary>
     private long _goodTicks;
 
@@ -53,7 +57,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
         Ambient.Delay(StopTimeout, CancellationToken.None));
 
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken) =>
-        Task.FromResult(_hasHung || Age > 2 * Schedule?.Interval
+        Task.FromResult(_hasHung || _keepsFailing || Age > 2 * Schedule?.Interval
             ? HealthCheckResult.Degraded($"No good backup for {Age.TotalSeconds:0} seconds: {_cause}")
             : HealthCheckResult.Healthy());
 
@@ -82,6 +86,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
             (wait, retry) = await TryBackUpAsync(engine, schedule, stoppingToken).ConfigureAwait(false)
                 ? (Max(schedule.Interval - Age, schedule.Interval / 10), RetryMin)
                 : (Min(retry, schedule.Interval), Min(2 * retry, RetryMax));
+            _keepsFailing = retry == RetryMax;
         }
     }
 

@@ -150,6 +150,31 @@ public sealed class ScheduledBackupTests
         }
     }
 
+    /// <summary>A host that restarts daily would never find such a backup overdue.</summary>
+    [SimulatedFact]
+    public async Task Failures_for_five_minutes_degrade_health_long_before_a_backup_is_overdue()
+    {
+        bool fails = true;
+        await using HostCluster cluster = Create(
+            (write, _) => fails ? throw new IOException("no bucket") : write(Stream.Null), "Interval=1d");
+        await cluster.StartAsync(1);
+        foreach (int seconds in (int[])[5, 10, 20, 40, 80, 160])
+        {
+            await _clock.UntilWaitingAsync(seconds);
+            Assert.Equal(HealthStatus.Healthy, (await CheckAsync(cluster)).Status);
+            _clock.Advance(seconds);
+        }
+
+        await _clock.UntilWaitingAsync(320);
+        HealthReportEntry failing = await CheckAsync(cluster);
+        Assert.Equal(HealthStatus.Degraded, failing.Status);
+        Assert.EndsWith("no bucket", failing.Description, StringComparison.Ordinal);
+        fails = false;
+        _clock.Advance(320);
+        await _clock.UntilWaitingAsync(86_400);
+        Assert.Equal(HealthStatus.Healthy, (await CheckAsync(cluster)).Status);
+    }
+
     /// <summary>The destination ignores its token. The first backup hangs, long before one is overdue.</summary>
     [SimulatedTheory]
     [InlineData("open")]

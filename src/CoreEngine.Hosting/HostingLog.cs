@@ -70,8 +70,8 @@ internal static partial class HostingLog
     internal static partial void BackupHasWarnings(this ILogger logger, string backup, string warnings);
 
     [LoggerMessage(EventId = 5030, Message = "'{Name}' is stored on this replica, but this release does not add it. "
-        + "Its data is kept and is not backed up. To bring it back, add it again. To delete it for good, list its name "
-        + "in {Section}:Delete on every replica.")]
+        + "Its data is kept, and stays in backups. To bring it back, add it again. To delete it for good, list its "
+        + "name in {Section}:Delete on every replica.")]
     internal static partial void StoredButNotAdded(this ILogger logger, LogLevel level, string name, string section);
 
     [LoggerMessage(5040, LogLevel.Warning, "'{Service}' {Problem}")]

@@ -36,7 +36,7 @@ internal static class Leftovers
             && !DocumentPartitions.IsPartition(group.Id, group.Name) && !settings.Documents.ContainsKey(group.Name)
             && !stores.Any(store => group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal));
 
-        // The application may open a group with an ID of its own later, and a backup must not omit that one.
+        // The application may open a group with an ID of its own later, so changes of machines must keep it.
         bool IsDropped(StoredGroup group) => IsLeftover(group) && (group.Id == HostSettings.IdOf(group.Name)
             || NameOf(group) != group.Name || settings.Delete.Contains(group.Name));
     }

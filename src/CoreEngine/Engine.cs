@@ -33,11 +33,13 @@ public sealed partial class Engine : IAsyncDisposable
     public const string ActivitySourceName = "CoreEngine";
 
     private readonly EngineHost _host;
+    private readonly StoredItems _stored;
 
     private Engine(EngineHost host)
     {
         (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
         RemoteGroups.Serve(host, host.Documents);
+        _stored = StoredItems.Serve(host, host.Documents);
         var spares = SpareCopies.Start(host, host.Documents);
         Findings = new FindingList(host, host.Histories, spares, () => (Peers, FaultTolerance, DiskLatency));
         MemoryWatch.Start(host, Calls);
@@ -230,11 +232,11 @@ public sealed partial class Engine : IAsyncDisposable
     /// and includes every commit before the call. Different items are saved at different moments.</remarks>
     /// <param name="destination">Written asynchronously and in order, flushed and left open. After an exception it
     /// does not hold a valid backup.</param>
-    /// <param name="names">The groups, documents and stores to save. Null saves all. It fails if one is not open here
-    /// although it is stored here, or a peer reports it.</param>
+    /// <param name="names">The groups, documents and stores to save. Null saves all or fails, and includes what
+    /// is closed, or stored only on peers.</param>
     /// <param name="allowStale">Saves what this replica has applied, without a quorum. Stores ignore it.</param>
     /// <param name="cancellationToken">Stops the backup.</param>
-    /// <exception cref="BackupException">An item is not open, is selected in part, or refused a read.</exception>
+    /// <exception cref="BackupException">An item cannot be saved, or is selected in part.</exception>
     public ValueTask<BackupSummary> BackupAsync(
         Stream destination,
         IReadOnlyCollection<string>? names = null,
@@ -244,7 +246,7 @@ public sealed partial class Engine : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(destination);
         OptionsCheck.Require(names is not { Count: 0 }, nameof(names), "must not be empty; null saves everything");
         HashSet<string>? selected = names is null ? null : [.. names];
-        return new(EngineBackup.RunAsync(_host, Documents, destination, selected, allowStale, cancellationToken));
+        return new(EngineBackup.RunAsync(_stored, destination, selected, allowStale, cancellationToken));
     }
 
     /// <summary>Reads a backup to its end, validates its structure and checksums, and describes it.</summary>
@@ -258,7 +260,7 @@ public sealed partial class Engine : IAsyncDisposable
 
     /// <summary>Creates the data directory of a new cluster's replica from a backup, in place of
     /// <see cref="Format"/>. Restore the same backup on every initial member, then open them as usual.</summary>
-    /// <param name="backup">Read twice and left open. If it cannot seek, it is copied to the data directory.</param>
+    /// <param name="backup">Read again and left open. If it cannot seek, it is copied to the data directory.</param>
     /// <param name="options">The replica's options. Members and addresses may differ from the old cluster's. Without
     /// <see cref="EngineOptions.Cluster"/>, the backup's ID is kept. Groups with signing keys need a new ID.</param>
     /// <param name="sourceCluster">The cluster that the backup must come from. The default is

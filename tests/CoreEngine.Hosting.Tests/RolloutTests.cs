@@ -76,9 +76,8 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         await DeployAsync(1, hasExtras: false);
         await _cluster.StartAllAsync();
         BackupSummary backup = await BackUpAsync(1);
-        Assert.Equal(["main"], backup.Items.Select(static item => item.Name));
-        Assert.All(
-            Extras, name => Assert.Contains($"'{name}", string.Concat(backup.Warnings), StringComparison.Ordinal));
+        Assert.Equal(
+            Extras.Append("main").Order(), backup.Items.Select(static it => it.Name.Split('@')[0]).Distinct().Order());
 
         for (int replica = 1; replica <= 3; replica++)
         {

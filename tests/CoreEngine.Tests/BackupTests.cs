@@ -85,9 +85,7 @@ public sealed class BackupTests
 
         await using Cluster cluster = Cluster.Unformatted(2, QuickClose);
         await RestoreAsync(cluster, backup, 1, 2);
-        BackupException partial = await Assert.ThrowsAsync<BackupException>(
-            async () => await cluster.Engine(1).BackupAsync(Stream.Null));
-        Assert.Contains("9 is stored on this replica but is not open", partial.Message, StringComparison.Ordinal);
+        Assert.Contains((await cluster.Engine(1).BackupAsync(Stream.Null)).Items, static it => it.Name == "carts");
         Document[] after = await OpenAsync(cluster, 2, default, options);
         long restored = (await after[0].Counter("in").ReadAsync()).Value;
         Assert.True(restored >= 50);
@@ -194,7 +192,7 @@ public sealed class BackupTests
 
         await AssertRefusedAsync([.. backup, 0], options, "follows its end");
         await AssertRefusedAsync([.. "SQLite format 3"u8], options, "not a CoreEngine backup");
-        await AssertRefusedAsync([.. "CoreEngine backup\n"u8, 5], options, "version 5");
+        await AssertRefusedAsync([.. "CoreEngine backup\n"u8, 6], options, "version 6");
         await AssertRefusedAsync(backup, options with { Cluster = new ClusterId(9, 9) }, $"from cluster {Cluster.Id}");
         using Stream unseekable = PipeReader.Create(new System.Buffers.ReadOnlySequence<byte>(backup)).AsStream();
         await Assert.ThrowsAsync<BackupException>(

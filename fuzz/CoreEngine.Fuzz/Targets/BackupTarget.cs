@@ -7,6 +7,7 @@ using System.Threading.Tasks;
 using CoreEngine.Backup;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Fuzz.Targets;
 
@@ -16,7 +17,10 @@ internal static class BackupTarget
     private const int HeadBytes = BackupFormat.FrameHeadBytes;
 
     internal static Target Target { get; } = new(
-        "backup", Decode, [Seed(BackupFormat.Version), Seed(BackupFormat.OwnedVersion)], Seal);
+        "backup",
+        Decode,
+        [Seed(BackupFormat.Version), Seed(BackupFormat.OwnedVersion), Seed(BackupFormat.LoggedVersion)],
+        Seal);
 
     private static bool Decode(ReadOnlySpan<byte> bytes)
     {
@@ -51,6 +55,14 @@ internal static class BackupTarget
         await writer.AddChunkAsync(SnapshotSection.Sessions, SnapshotCodec.None, 3, [1, 2, 3]);
         await writer.AddItemAsync(new ItemHeader(ItemKind.Document, 2, 0, "carts", 7));
         await writer.AddStateAsync(state);
+        if (version == BackupFormat.LoggedVersion)
+        {
+            byte[] entry = new byte[EntryCodec.RecordSize(EntryFlags.None, 1)];
+            EntryCodec.WriteCommand(entry, 3, 2, 1, 0, [7]);
+            await writer.AddItemAsync(new ItemHeader(ItemKind.Logged, 3, 0, "dropped", 7) { LastIndex = 2 });
+            await writer.AddChunkAsync(BackupFormat.LogSection, SnapshotCodec.None, entry.Length, entry);
+        }
+
         await writer.EndAsync();
         return stream.ToArray();
     }

@@ -29,6 +29,9 @@ internal enum ItemKind : byte
 
     /// <summary>A group that an <see cref="IGroupOwner"/> supplied, under the owner's name.</summary>
     Owned = 4,
+
+    /// <summary>A Raft group that was not open: its snapshot, if it has one, and the entries that follow.</summary>
+    Logged = 5,
 }
 
 /// <summary>Constants of the format in docs/internals/backup-format.md.</summary>
@@ -44,6 +47,12 @@ internal static class BackupFormat
 
     /// <summary>Named documents may have packed names, which an older build would take for unused.</summary>
     internal const byte PackedVersion = 4;
+
+    /// <summary>Adds <see cref="ItemKind.Logged"/>. Only a backup that has such an item uses it.</summary>
+    internal const byte LoggedVersion = 5;
+
+    /// <summary>The section of such an item's entries. No snapshot has it.</summary>
+    internal const SnapshotSection LogSection = (SnapshotSection)byte.MaxValue;
 
     internal const int FrameHeadBytes = 5;
     internal const int PayloadBytesMax = SnapshotFormat.ChunkBytesMax + 16;
@@ -61,18 +70,18 @@ internal static class BackupFormat
         info.Items =
         [
             .. items.Where(static item => item is { Id: not 0, Kind: not ItemKind.Owned }).Select(static item =>
-                new BackupItem(item.Name, item.Id, item.IsDocument, item.IsDocument ? 0 : item.Index)),
+                new BackupItem(item.Name, item.Id, item.IsDocument, item.IsDocument ? 0 : item.SavedIndex)),
             .. items.Where(static item => item.Kind == ItemKind.Owned).GroupBy(static item => item.Name).Select(
                 static owned => new BackupItem(owned.Key, owned.First().Id, false, 0) { OwnedGroups = owned.Count() }),
         ];
         info.Warnings =
         [
-            .. items.Where(static item => item.Kind == ItemKind.Raft)
+            .. items.Where(static item => item.Kind is ItemKind.Raft or ItemKind.Logged)
                 .Select(static item => GroupCatalog.StoreOf(item.Name, item.Id)).OfType<string>().Distinct()
                 .Select(static store =>
-                $"The backup holds the groups of sharded store '{store}' as an older release saved them, each at its "
-                + "own moment. Transactions may be restored in part, and the store opens only if all its groups were "
-                + "on that replica and the replica IDs are the same. Check its data, and take a new backup."),
+                $"The backup holds the groups of sharded store '{store}' one by one, so the store opens only with the "
+                + "same replica IDs. Either it was not open, or an older release saved the groups of one replica, "
+                + "each at its own moment. In that case check its data, because transactions may be restored in part."),
             .. items.Where(static item => item.IsBehind).Select(static item => BehindWarning(item.Name, item.Index)),
         ];
     }
@@ -86,7 +95,7 @@ internal static class BackupFormat
 internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name, ulong Contract)
 {
     /// <summary>Leaves room for a restored group to continue without overflow.</summary>
-    private const ulong PositionMax = 1UL << 60;
+    internal const ulong PositionMax = 1UL << 60;
 
     internal ulong Index { get; init; } = 1;
 
@@ -99,6 +108,11 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
     /// <summary>The replica had not replayed its log after a crash.</summary>
     internal bool IsBehind { get; init; }
 
+    /// <summary>The last entry of a logged item, whose other fields describe its snapshot. Otherwise 0.</summary>
+    internal ulong LastIndex { get; init; }
+
+    internal ulong SavedIndex => ulong.Max(Index, LastIndex);
+
     internal bool IsDocument => Kind == ItemKind.Document;
 
     internal bool IsSigned => Kind is ItemKind.SignedRaft or ItemKind.HotStuff;
@@ -110,8 +124,11 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
     {
         var reader = new FieldReader(payload);
         ReadOnlySpan<byte> name = reader.Bytes(Limits.GroupNameBytesMax);
+        var kind = (ItemKind)reader.Number((ulong)(version == BackupFormat.Version ? ItemKind.Document
+            : version < BackupFormat.LoggedVersion ? ItemKind.Owned
+            : ItemKind.Logged));
         var item = new ItemHeader(
-            (ItemKind)reader.Number((ulong)(version == BackupFormat.Version ? ItemKind.Document : ItemKind.Owned)),
+            kind,
             (uint)reader.Number(uint.MaxValue),
             (int)reader.Number((ulong)shards - 1),
             Encoding.UTF8.GetString(name),
@@ -121,12 +138,13 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
             Term = reader.Number(PositionMax),
             Stamp = reader.Number(),
             Digest = reader.Number(),
+            LastIndex = kind == ItemKind.Logged ? reader.Number(PositionMax) : 0,
             IsBehind = version >= BackupFormat.BehindVersion && !reader.IsComplete && reader.Flag(),
         };
         return reader.IsComplete && Utf8.IsValid(name)
             && Encoding.UTF8.GetByteCount(item.RestoredName) <= Limits.GroupNameBytesMax
-            && item is { Name.Length: > 0, Contract: > 0, Index: > 0, Term: > 0 }
-                and not { Kind: ItemKind.Owned, Id: 0 } ? item : null;
+            && item is { Name.Length: > 0, Contract: > 0 } and not { Kind: ItemKind.Owned or ItemKind.Logged, Id: 0 }
+            && item.HasValidPosition() ? item : null;
     }
 
     internal void Write(ByteBuffer target)
@@ -138,9 +156,17 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
             target.Varint(field);
         }
 
+        if (Kind == ItemKind.Logged)
+        {
+            target.Varint(LastIndex);
+        }
+
         if (IsBehind)
         {
             target.Varint(1);
         }
     }
+
+    private bool HasValidPosition() =>
+        Kind == ItemKind.Logged ? LastIndex > Index && (Index == 0) == (Term == 0) : Index > 0 && Term > 0;
 }

@@ -21,6 +21,7 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
     private readonly byte[] _frame = new byte[HeadBytes + BackupFormat.PayloadBytesMax + sizeof(uint)];
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly HashSet<uint> _ids = [];
+    private LoggedEntries? _entries;
     private long _position;
     private long _sessionBytes;
     private int _length;
@@ -28,6 +29,9 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
 
     /// <summary>The items read so far, including the control group.</summary>
     internal List<ItemHeader> Items { get; } = [];
+
+    /// <summary>Receives the entries of the logged items.</summary>
+    internal RestoredLogs? Logs { get; init; }
 
     private ReadOnlySpan<byte> Payload => _frame.AsSpan(HeadBytes, _length);
 
@@ -53,6 +57,7 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
         }
 
         byte[] checksum = hash.GetCurrentHash();
+        Require(_entries is not { IsComplete: false }, "a group's log ends early");
         Require(info is not null && Payload.SequenceEqual(checksum), "its SHA-256 checksum does not match");
         Require(await FillAsync(0, 1).ConfigureAwait(false) == 0, "other data follows its end");
         info!.Bytes = _position;
@@ -73,10 +78,10 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
         }
 
         _version = start[^1];
-        if (_version is < BackupFormat.Version or > BackupFormat.PackedVersion)
+        if (_version is < BackupFormat.Version or > BackupFormat.LoggedVersion)
         {
             throw new BackupException(
-                $"The backup has format version {_version}, but this build reads up to {BackupFormat.PackedVersion}. "
+                $"The backup has format version {_version}, but this build reads up to {BackupFormat.LoggedVersion}. "
                 + "Use the build that wrote it.");
         }
     }
@@ -126,13 +131,14 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
     private bool TryReadItem(int shards)
     {
         if (Items.Count == BackupFormat.ItemsMax || ItemHeader.Read(Payload, shards, _version) is not { } item
-            || !_ids.Add(item.Id))
+            || !_ids.Add(item.Id) || _entries is { IsComplete: false })
         {
             return false;
         }
 
         Items.Add(item);
         _sessionBytes = 0;
+        _entries = item.Kind == ItemKind.Logged ? new(item, Logs) : null;
         target?.Begin(item);
         return true;
     }
@@ -145,12 +151,19 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
         int raw = (int)reader.Number(SnapshotFormat.ChunkBytesMax);
         ReadOnlySpan<byte> stored = reader.Bytes(raw);
         _sessionBytes += section == SnapshotSection.Sessions ? raw : 0;
-        if (!reader.IsComplete || !BackupFormat.Includes(section) || stored.IsEmpty
+        bool isLog = section == BackupFormat.LogSection;
+        bool isExpected = isLog ? _entries is not null : BackupFormat.Includes(section) && Items[^1].Index > 0;
+        if (!reader.IsComplete || !isExpected || stored.IsEmpty
             || (codec == SnapshotCodec.None) != (stored.Length == raw)
             || _sessionBytes > SnapshotFormat.SessionsBytesMax
             || !SnapshotCodecs.TryRestore(codec, stored, _raw.AsSpan(0, raw)))
         {
             return false;
+        }
+
+        if (isLog)
+        {
+            return _entries!.TryAdd(_raw.AsSpan(0, raw));
         }
 
         target?.Add(section, codec, raw, stored);

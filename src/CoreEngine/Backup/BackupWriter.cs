@@ -72,6 +72,19 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         }
     }
 
+    /// <summary>Compresses the records of a logged item into chunks.</summary>
+    internal async ValueTask AddLogAsync(ReadOnlyMemory<byte> records)
+    {
+        byte[] stored = new byte[SnapshotFormat.ChunkBytesMax];
+        for (int offset = 0; offset < records.Length; offset += stored.Length)
+        {
+            ReadOnlySpan<byte> raw = records.Span.Slice(offset, int.Min(stored.Length, records.Length - offset));
+            SnapshotCodec codec = SnapshotCodecs.Compress(SnapshotCodec.Lz4, raw, stored, out int size);
+            await AddChunkAsync(BackupFormat.LogSection, codec, raw.Length, stored.AsSpan(0, size))
+                .ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Writes an item with the bytes of a view.</summary>
     /// <param name="item">Its header.</param>
     /// <param name="view">Stays the caller's, unless <paramref name="hold"/> is given.</param>

@@ -13,11 +13,15 @@ using CoreEngine.Recovery;
 namespace CoreEngine.Backup;
 
 /// <summary>Creates a data directory from a backup: validates all of it, writes snapshots, then formats.</summary>
-/// <remarks>Formatting writes the superblock last, so an interrupted restore cannot be opened.</remarks>
+/// <remarks>Formatting writes the superblock last, so an interrupted restore cannot be opened. Log entries can only
+/// follow that, and a marker file covers them.</remarks>
 internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source, CancellationToken cancellationToken)
 {
     /// <summary>Throws if the application cannot use these items.</summary>
     internal Action<IReadOnlyList<ItemHeader>>? Validate { get; init; }
+
+    /// <inheritdoc cref="RestoredSnapshots.Omitted"/>
+    internal string? Omitted { get; init; }
 
     internal async Task<BackupSummary> RunAsync(Stream backup)
     {
@@ -59,16 +63,26 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             {
                 IsForTest = options.Memory is not null,
                 RaisedShards = options.Shards > info.Shards ? options.Shards : null,
+                Omitted = Omitted,
             };
-            reader = new BackupReader(backup, snapshots, cancellationToken);
-            if ((await reader.ReadAsync().ConfigureAwait(false)).Id != info.Id)
+            await ReadAgainAsync(new BackupReader(backup, snapshots, cancellationToken), info).ConfigureAwait(false);
+            snapshots.Publish();
+            bool hasLogs = reader.Items.Exists(static item => item.Kind == ItemKind.Logged);
+            if (hasLogs)
             {
-                throw new BackupException("The backup changed while it was being restored. Restore it again.");
+                DurableFile.Write(options.Directory, ShardStorage.RestoringFile, "A restore has not finished.");
             }
 
-            snapshots.Publish();
             ShardStorage.FormatLocked(
                 options.Directory, identity, options.SegmentBytes, options.Shards, snapshots.Features);
+            if (hasLogs)
+            {
+                backup.Position = start;
+                using var logs = new RestoredLogs(options, snapshots);
+                await ReadAgainAsync(new(backup, null, cancellationToken) { Logs = logs }, info).ConfigureAwait(false);
+                DurableFile.Delete(options.Directory, ShardStorage.RestoringFile);
+            }
+
             Warn(info.Warnings);
             return info;
         }
@@ -77,6 +91,14 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             // None of these existed when the lock was taken.
             EngineFiles().ForEach(File.Delete);
             throw;
+        }
+    }
+
+    private static async Task ReadAgainAsync(BackupReader reader, BackupSummary info)
+    {
+        if ((await reader.ReadAsync().ConfigureAwait(false)).Id != info.Id)
+        {
+            throw new BackupException("The backup changed while it was being restored. Restore it again.");
         }
     }
 
@@ -118,6 +140,6 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
         }
     }
 
-    private List<string> EngineFiles() =>
-        ShardStorage.FindFiles(options.Directory, LogFormat.SuperblockFile, "seg-*", "snap-*");
+    private List<string> EngineFiles() => ShardStorage.FindFiles(
+        options.Directory, LogFormat.SuperblockFile, "seg-*", "snap-*", ShardStorage.RestoringFile);
 }

@@ -20,10 +20,12 @@ internal sealed class DocumentBackup(BackupWriter writer)
 {
     private readonly List<ControlDocument> _captured = [];
     private int _actors;
+    private ulong _controlContract;
 
     /// <summary>Waits until the document has every ordered change that was committed before the call, and every other
     /// change that a reachable peer had.</summary>
-    internal static async ValueTask CatchUpAsync(DocumentReplication document, CancellationToken stop)
+    /// <param name="holders">The peers that have just opened it for this, and so must answer.</param>
+    internal static async ValueTask CatchUpAsync(DocumentReplication document, uint[] holders, CancellationToken stop)
     {
         QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control), document.Id, stop)
             .ConfigureAwait(false);
@@ -38,9 +40,10 @@ internal sealed class DocumentBackup(BackupWriter writer)
         stop.ThrowIfCancellationRequested();
 
         // A stopped document is refused or saved when it is captured. A silent peer must not prevent every backup.
-        if (document.Log.Fault is null && (copies is null || copies.Ahead.Any()))
+        if (document.Log.Fault is null && (copies is null || copies.Ahead.Any() || SilentOf(copies) is not null))
         {
             string lack = copies is null ? "is too busy to compare it with its peers"
+                : SilentOf(copies) is { } silent ? $"has no answer from replica {silent.Replica}, which stores it"
                 : $"lacks changes that replica {copies.Ahead.First().Replica} has";
             throw new BackupException(
                 $"Cannot back up {document.Identity}: this replica {lack}. See its health and try again, back up "
@@ -51,34 +54,43 @@ internal sealed class DocumentBackup(BackupWriter writer)
         }
 
         // Every member stores the named documents.
-        bool HasAll(Copies seen) => seen.IsComplete && !seen.Ahead.Any()
+        bool HasAll(Copies seen) => seen.IsComplete && !seen.Ahead.Any() && SilentOf(seen) is null
             && !(document.Machine.Directory is not null && seen.Peers.Any(static it => it.IsExpected));
+
+        PeerCopy? SilentOf(Copies seen) =>
+            Array.Find(seen.Peers, it => !it.HasAnswered && holders.Contains(it.Replica));
     }
 
-    internal async Task WriteAsync(List<DocumentReplication> documents)
+    internal async Task AddAsync(DocumentReplication document)
     {
-        if (documents.Count == 0)
+        // Not cancellable, because a captured view must be disposed.
+        (ItemHeader item, ISnapshot view) = await EngineBackup
+            .OnShardAsync((run, lost) => document.Post(run, lost, refuse: null), () => Capture(document))
+            .ConfigureAwait(false);
+        EngineOptions options = document.Log.EngineOptions;
+        var hold = new ViewHold(
+            () => document.Machine.NeedsViewsClosed, options.Memory is null ? options.Directory : null);
+        await writer.AddAsync(item, view, hold).ConfigureAwait(false);
+        _controlContract = document.Control.Contract.Fingerprint();
+    }
+
+    /// <summary>Writes the last documents, and the control group.</summary>
+    internal async Task EndAsync(List<DocumentReplication> documents)
+    {
+        if (documents.Count + _captured.Count == 0)
         {
             return;
         }
 
         foreach (DocumentReplication document in documents)
         {
-            // Not cancellable, because a captured view must be disposed.
-            (ItemHeader item, ISnapshot view) = await EngineBackup
-                .OnShardAsync((run, lost) => document.Post(run, lost, refuse: null), () => Capture(document))
-                .ConfigureAwait(false);
-            EngineOptions options = document.Log.EngineOptions;
-            var hold = new ViewHold(
-                () => document.Machine.NeedsViewsClosed, options.Memory is null ? options.Directory : null);
-            await writer.AddAsync(item, view, hold).ConfigureAwait(false);
+            await AddAsync(document).ConfigureAwait(false);
         }
 
         var control = ControlState.Restored(_actors, _captured);
         var bytes = new ByteBuffer();
         control.Write(bytes);
-        ulong contract = documents[0].Control.Contract.Fingerprint();
-        await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, ControlGroup.Id, 0, ControlGroup.Name, contract)
+        await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, ControlGroup.Id, 0, ControlGroup.Name, _controlContract)
         {
             Index = control.Index,
             Digest = control.Digest,

@@ -19,13 +19,9 @@ internal static class EngineBackup
     private const int ConcurrentSnapshotsMax = 4;
 
     internal static async Task<BackupSummary> RunAsync(
-        IEngineHost host,
-        DocumentCatalog catalog,
-        Stream target,
-        HashSet<string>? names,
-        bool allowStale,
-        CancellationToken cancellationToken)
+        StoredItems stored, Stream target, HashSet<string>? names, bool allowStale, CancellationToken cancellationToken)
     {
+        IEngineHost host = stored.Host;
         var info = new BackupSummary
         {
             Cluster = host.Cluster,
@@ -33,32 +29,25 @@ internal static class EngineBackup
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(Ambient.UtcNow.ToUnixTimeMilliseconds()),
             Shards = host.Options.Shards,
         };
-        await catalog.AwaitOpeningsAsync(cancellationToken).ConfigureAwait(false);
-        List<string> omitted = [];
+        var plan = new UnopenedPlan(stored, allowStale);
+        await (names is null ? plan.OpenControlAsync(cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+        await stored.Documents.Catalog.AwaitOpeningsAsync(cancellationToken).ConfigureAwait(false);
         (List<GroupBackup> groups, List<DocumentReplication> documents, IGroupOwner[] owners) =
-            await SelectAsync(host, names, omitted, cancellationToken).ConfigureAwait(false);
+            await SelectAsync(stored, names, plan, cancellationToken).ConfigureAwait(false);
         using var captures = new Captures(groups);
 
         // Refusals come before the first byte, while an HTTP handler can still report them.
-        var pace = new ParallelOptions
+        await PrepareAsync(groups, documents, allowStale, cancellationToken).ConfigureAwait(false);
+        if (names is null)
         {
-            MaxDegreeOfParallelism = ConcurrentSnapshotsMax,
-            TaskScheduler = Ambient.ParallelScheduler,
-            CancellationToken = cancellationToken,
-        };
-        await Parallel.ForEachAsync(groups, pace, (group, stop) => group.PrepareAsync(allowStale, stop))
-            .ConfigureAwait(false);
-        await Parallel.ForEachAsync(allowStale ? [] : documents, pace, DocumentBackup.CatchUpAsync)
-            .ConfigureAwait(false);
-
-        // After the quorums have answered, because a replica that has just started is not connected before.
-        // A Byzantine peer could prevent every backup with a false answer.
-        if (names is null && !groups.Exists(static group => group.Kind == ItemKind.HotStuff))
-        {
-            IEnumerable<uint> ids = groups.Select(static it => it.Id).Concat(documents.Select(static it => it.Id));
-            omitted.AddRange(await RemoteGroups.CheckAsync(host, ids, owners, cancellationToken).ConfigureAwait(false));
+            // After the quorums have answered, because a replica that has just started is not connected before.
+            await plan.FindAsync(groups, documents, owners, cancellationToken).ConfigureAwait(false);
+            _ = documents.RemoveAll(open => Array.Exists(plan.Documents, wanted => wanted.Id == open.Id));
         }
 
+        var fetched = new FetchedDocuments(stored, plan.Documents, allowStale);
+        await using ConfiguredAsyncDisposable close = fetched.ConfigureAwait(false);
+        await fetched.FetchNextAsync(cancellationToken).ConfigureAwait(false);
         var owned = new OwnerBackup(cancellationToken);
         await using ConfiguredAsyncDisposable release = owned.ConfigureAwait(false);
         foreach (IGroupOwner owner in owners)
@@ -68,16 +57,25 @@ internal static class EngineBackup
 
         // Owners come first, because they keep old versions until they are written.
         using var writer = new BackupWriter(target, info, cancellationToken);
-        await writer.BeginAsync(VersionFor(groups, documents, owned)).ConfigureAwait(false);
+        bool hasLogs = Array.Exists(plan.Groups, static group => group.HasLog);
+        await writer.BeginAsync(hasLogs ? BackupFormat.LoggedVersion : VersionFor(groups, documents, owned))
+            .ConfigureAwait(false);
         await owned.WriteAsync(writer, info.Shards).ConfigureAwait(false);
         foreach (GroupBackup group in groups)
         {
             await group.WriteAsync(writer, cancellationToken).ConfigureAwait(false);
         }
 
-        await new DocumentBackup(writer).WriteAsync(documents).ConfigureAwait(false);
+        foreach (UnopenedBackup group in plan.Groups)
+        {
+            await group.WriteAsync(writer, cancellationToken).ConfigureAwait(false);
+        }
+
+        var saved = new DocumentBackup(writer);
+        await fetched.WriteAsync(saved, cancellationToken).ConfigureAwait(false);
+        await saved.EndAsync(documents).ConfigureAwait(false);
         await writer.EndAsync().ConfigureAwait(false);
-        info.Warnings = [.. info.Warnings, .. names is null ? omitted : []];
+        info.Warnings = [.. info.Warnings, .. plan.Warnings];
         return info;
     }
 
@@ -124,6 +122,22 @@ internal static class EngineBackup
         }
     }
 
+    private static async Task PrepareAsync(
+        List<GroupBackup> groups, List<DocumentReplication> documents, bool allowStale, CancellationToken token)
+    {
+        var pace = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = ConcurrentSnapshotsMax,
+            TaskScheduler = Ambient.ParallelScheduler,
+            CancellationToken = token,
+        };
+        await Parallel.ForEachAsync(groups, pace, (group, stop) => group.PrepareAsync(allowStale, stop))
+            .ConfigureAwait(false);
+        await Parallel.ForEachAsync(
+            allowStale ? [] : documents, pace, static (it, stop) => DocumentBackup.CatchUpAsync(it, [], stop))
+            .ConfigureAwait(false);
+    }
+
     /// <summary>The oldest format that can hold the items.</summary>
     private static byte VersionFor(List<GroupBackup> groups, List<DocumentReplication> documents, OwnerBackup owned)
     {
@@ -141,15 +155,16 @@ internal static class EngineBackup
     }
 
     private static async Task<(List<GroupBackup>, List<DocumentReplication>, IGroupOwner[])> SelectAsync(
-        IEngineHost host, HashSet<string>? names, List<string> omitted, CancellationToken cancellationToken)
+        StoredItems stored, HashSet<string>? names, UnopenedPlan plan, CancellationToken cancellationToken)
     {
+        IEngineHost host = stored.Host;
         List<GroupBackup> groups = [];
         List<DocumentReplication> documents = [];
         List<(uint Id, string Name)> unopened = [];
         int? moves = host.CountMoves();
         foreach (IEngineShard shard in host.Shards.ToArray())
         {
-            unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents, omitted))
+            unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents))
                 .WaitAsync(cancellationToken).ConfigureAwait(false));
         }
 
@@ -174,20 +189,14 @@ internal static class EngineBackup
                     Array.FindAll(owners, owner => IsSelected(owner, names, open)));
         }
 
-        // The application knows nothing of these, and they close by themselves.
-        DocumentMarkers spares = host.Loop.Service<DocumentTurns>().Spares;
-        omitted.AddRange(unopened.Concat(documents.Select(static it => (it.Id, it.Name)))
-            .Where(it => spares.Contains(it.Id))
-            .Select(static it => $"'{it.Name}' is left out, because this replica only keeps a spare copy of it."));
-        _ = unopened.RemoveAll(it => spares.Contains(it.Id));
-        _ = documents.RemoveAll(it => spares.Contains(it.Id));
-        if (unopened.Where(item => !IsOwned(item.Name)).Order().ToArray() is [var (id, name), ..])
+        // These may close at any time, so the backup holds them open like the closed ones.
+        _ = documents.RemoveAll(it => stored.Documents.Find(it.Id) is { IsBorrowed: true });
+        plan.Expected.AddRange(unopened.Where(it => !IsOwned(it.Name)));
+        if (unopened.Find(static it => DocumentPartitions.IsPartition(it.Id, it.Name)).Name is { } name)
         {
             throw new BackupException(
-                $"'{name}' with ID {id} is stored on this replica but is not open, so the backup would be incomplete. "
-                + "Open this group or document, or the sharded store that it belongs to. If the application has "
-                + $"dropped the group, delete it with Engine.DeleteGroupAsync({id}) or the host's Delete setting. Or "
-                + "pass the names to back up.");
+                $"'{name}' is stored on this replica but is not open, so the backup would lack the named documents. "
+                + "Try again once Engine.Documents serves, or pass the names to back up.");
         }
 
         return (groups, documents, owners);
@@ -203,12 +212,10 @@ internal static class EngineBackup
 
     /// <returns>What is stored in the shard but not open.</returns>
     private static (uint Id, string Name)[] Collect(
-        IEngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents, List<string> omitted)
+        IEngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents)
     {
         GroupCatalog catalog = shard.Loop.Service<GroupCatalog>();
-        HashSet<uint> unopened = [.. catalog.Unopened.Except(catalog.Dropped)];
-        omitted.AddRange(catalog.Unopened.Intersect(catalog.Dropped)
-            .Select(id => $"'{catalog.NameOf(id)}' is left out, because the application no longer adds it."));
+        HashSet<uint> unopened = [.. catalog.Unopened];
         foreach (GroupRuntime group in shard.Loop.Groups)
         {
             if (group.Options.IsLocal)

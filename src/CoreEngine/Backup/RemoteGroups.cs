@@ -21,43 +21,58 @@ internal static class RemoteGroups
     private const int TimeoutMs = 2000;
     private const int NamesMax = 1024;
 
-    /// <summary>Precedes the name of a numbered document, which an application may keep on some replicas only.
-    /// </summary>
+    /// <summary>Precedes the name of a numbered document, which a peer of 0.6.0 cannot open for a backup.</summary>
     private const char Optional = '\u0001';
 
     internal static void Serve(IEngineHost host, DocumentOpenings documents) => _ = host.Shards[0].Rpc!.Handlers
         .Register(Service, (_, request, token) => ReplyAsync(host, documents, request, token));
 
-    /// <returns>A warning for each numbered document that the backup lacks, whole or in part.</returns>
+    /// <param name="saved">The open groups, and all documents, that the backup holds.</param>
+    /// <returns>A warning for each numbered document that a stale backup lacks, whole or in part.</returns>
     /// <exception cref="BackupException">It would lack anything else.</exception>
     internal static async Task<IEnumerable<string>> CheckAsync(
-        IEngineHost host, IEnumerable<uint> groups, IGroupOwner[] owners, CancellationToken cancellationToken)
+        IEngineHost host, uint[] saved, UnopenedPlan plan, IGroupOwner[] owners, CancellationToken cancellationToken)
     {
-        var ids = new ByteBuffer();
-        foreach (uint id in groups.Append(ControlGroup.Id))
-        {
-            ids.Varint(id);
-        }
-
-        byte[] request = CallBody.Request(TimeoutMs, Encoding.UTF8.GetBytes(Service), ids.Written);
-        uint[] peers = ids.Length > PeerCalls.MaxMessageBytes ? [] : host.ConfiguredReplicas();
-        peers = Array.FindAll(peers, peer => peer != host.Options.Replica);
+        uint[] peers = Array.FindAll(host.ConfiguredReplicas(), peer => peer != host.Options.Replica);
         CallResult[] results = await Task.WhenAll(peers.Select(
-            peer => host.Shards[0].Rpc!.CallAsync(peer, request, TimeoutMs, cancellationToken))).ConfigureAwait(false);
+            peer => CallAsync(host, peer, saved.Concat(plan.ListedBy(peer) ?? []), cancellationToken)))
+            .ConfigureAwait(false);
         (uint Peer, string Name)[] lacked =
         [
             .. from call in peers.Zip(results)
                where call.Second.Status == CallStatus.Replied
-            from name in Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')
+               from name in Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')
                where name is not "" && !owners.Any(owner => owner.Name == name)
+               where name[0] != Optional || plan.ListedBy(call.First) is null
                select (call.First, name),
         ];
-        return Array.Find(lacked, static it => it.Name[0] != Optional) is (not 0 and var holder, var missing)
+        return Array.Find(lacked, it => it.Name[0] != Optional || !plan.IsStale) is (not 0 and var holder, var missing)
             ? throw new BackupException(
-                $"'{missing}' is stored on replica {holder} but is not open on this one, so the backup would be "
-                + "incomplete. Back up a replica that has everything open, or pass the names to back up.")
-            : lacked.DistinctBy(static it => it.Name).Select(
-                static it => $"The backup lacks all or part of '{it.Name[1..]}', which replica {it.Peer} stores.");
+                $"'{missing.TrimStart(Optional)}' is stored on replica {holder} but is not open on this one, so the "
+                + "backup would be incomplete. Back up a replica that has everything open, or pass the names to back "
+                + "up.")
+            : lacked.DistinctBy(static it => it.Name).Select(static it => LackWarning(it.Name[1..], it.Peer));
+    }
+
+    internal static string LackWarning(string document, uint holder) =>
+        $"The backup lacks all or part of '{document}', which replica {holder} stores.";
+
+    private static Task<CallResult> CallAsync(
+        IEngineHost host, uint peer, IEnumerable<uint> known, CancellationToken cancellationToken)
+    {
+        var ids = new ByteBuffer();
+        foreach (uint id in known.Append(ControlGroup.Id))
+        {
+            ids.Varint(id);
+        }
+
+        return ids.Length > PeerCalls.MaxMessageBytes
+            ? Task.FromResult(default(CallResult))
+            : host.Shards[0].Rpc!.CallAsync(
+                peer,
+                CallBody.Request(TimeoutMs, Encoding.UTF8.GetBytes(Service), ids.Written),
+                TimeoutMs,
+                cancellationToken);
     }
 
     private static async ValueTask<ReadOnlyMemory<byte>> ReplyAsync(

@@ -29,13 +29,28 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
     /// <summary>The superblock's feature bits that the snapshots need.</summary>
     internal uint Features { get; private set; }
 
+    /// <summary>The name of a group that is not restored, or null.</summary>
+    internal string? Omitted { get; init; }
+
+    /// <summary>The first eight bytes of the backup's checksum.</summary>
+    internal ulong Backup => backup;
+
     public void Dispose() => _file?.Dispose();
+
+    internal bool Omits(ItemHeader item) => item.Name == Omitted;
+
+    internal int ShardOf(ItemHeader item) =>
+        RaisedShards is { } shards && !item.IsDocument ? ShardPlacement.Of(item.Id, shards) : item.Shard;
 
     internal void Begin(ItemHeader item)
     {
         Publish();
-        int shard = RaisedShards is { } shards && !item.IsDocument ? ShardPlacement.Of(item.Id, shards) : item.Shard;
-        _home = ShardStorage.DirectoryOf(directory, shard);
+        if (item.Index == 0 || Omits(item))
+        {
+            return;
+        }
+
+        _home = ShardStorage.DirectoryOf(directory, ShardOf(item));
         _ = PrivateFiles.CreateDirectory(_home);
         _file = PrivateFiles.Create(Path.Combine(_home, SnapshotFormat.TemporaryOf(item.Id)));
         _file.Position = SnapshotFormat.FirstChunk;
@@ -55,9 +70,14 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
 
     internal void Add(SnapshotSection section, SnapshotCodec codec, int raw, ReadOnlySpan<byte> stored)
     {
+        if (_file is null)
+        {
+            return;
+        }
+
         stored.CopyTo(_chunk.AsSpan(SnapshotChunk.HeaderBytes));
         var chunk = SnapshotChunk.Seal(_chunk, section, codec, _manifest.Chunks, stored.Length, raw);
-        _file!.Write(_chunk, 0, chunk.Size);
+        _file.Write(_chunk, 0, chunk.Size);
         _manifest = _manifest with
         {
             Chunks = _manifest.Chunks + 1,

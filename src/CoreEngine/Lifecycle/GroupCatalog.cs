@@ -2,8 +2,11 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Maintenance;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Recovery;
 
@@ -38,6 +41,9 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     private readonly Dictionary<uint, GroupRemoval> _removals = [];
     private readonly HashSet<uint> _knownGroups = [];
     private readonly HashSet<uint> _closedDocuments = [];
+
+    /// <summary>As they were when they closed. An entry counts only while its group is listed as closed.</summary>
+    private readonly Dictionary<uint, UnopenedCopy> _closedCopies = [];
     private bool _hasStarted;
 
     public long NextDeadline => _removals.Count == 0 ? long.MaxValue : loop.Shard.Now + PollNs;
@@ -47,8 +53,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         .Concat(recovery.Groups.Where(id => recovery.Peek(id) is { IsUntouched: false, IsUnused: false }))
         .Except(recovery.Deleted);
 
-    /// <summary>Groups and documents that the application no longer uses. Backups omit them unless they are open.
-    /// </summary>
+    /// <summary>Groups and documents that the application no longer uses.</summary>
     internal HashSet<uint> Dropped { get; } = [];
 
     internal UnopenedGroup[] ListUnopened() =>
@@ -57,6 +62,37 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
            let name = NameOf(id) ?? $"{id}"
            select new UnopenedGroup(id, name, Dropped.Contains(id), MembersOf(id)),
     ];
+
+    internal UnopenedCopy[] ListCopies(int shard) =>
+        [.. Unopened.Select(id => CopyOf(id, shard)).OfType<UnopenedCopy>()];
+
+    /// <returns>Null if the group is open, deleted or unknown.</returns>
+    internal UnopenedCopy? CopyOf(uint id, int shard)
+    {
+        if (recovery.Closed.Names.ContainsKey(id))
+        {
+            return _closedCopies[id] with { Shard = shard, Voters = VotersOf(id) };
+        }
+
+        if (recovery.Peek(id) is not { } group)
+        {
+            return null;
+        }
+
+        GroupDescriptor? descriptor = group.Descriptor ?? group.Restored;
+        ulong contract = descriptor?.Contract ?? group.Snapshot?.Manifest.Commit.Contract ?? 0;
+        UnopenedCopy copy = CopyOf(id, NameOf(id), contract, group.Suffix, group.Suffix.LastIndex);
+        return copy with
+        {
+            Shard = shard,
+            Voters = VotersOf(id),
+            IsIntact = copy.IsIntact && group is { IsCorrupt: false, Error: null, LostBase: 0 },
+            IsSigned = descriptor?.Protocol == ProtocolKind.HotStuff,
+            MayBeDocument = MayBeDocument(id) || RestorePoint.Of(group.Snapshot) is { IsDocument: true },
+        };
+    }
+
+    internal bool IsDeleted(uint id) => recovery.Deleted.Contains(id);
 
     public bool Turn()
     {
@@ -76,6 +112,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
             if (TryClose(id, removal) && (!removal.Deletes || removal.TryDelete()))
             {
                 any = _removals.Remove(id);
+                _ = removal.Deletes && _closedCopies.Remove(id);
                 loop.Service<LogReclaimer>().Replan();
                 removal.Done.SetResult();
             }
@@ -109,7 +146,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
     internal string? NameOf(uint id) =>
         loop.Find(id)?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name
-        ?? RestorePoint.Of(recovery.Peek(id)?.Snapshot)?.Name;
+        ?? recovery.Peek(id)?.Restored?.Name ?? RestorePoint.Of(recovery.Peek(id)?.Snapshot)?.Name;
 
     /// <summary>Starts to close or delete a group, or joins the removal that is in flight.</summary>
     internal Task RemoveAsync(uint id, bool deletes)
@@ -135,6 +172,17 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         return (_removals[id] = new GroupRemoval(loop, recovery, id)).Done.Task;
     }
 
+    private UnopenedCopy CopyOf(uint id, string? name, ulong contract, LogSuffix log, ulong last)
+    {
+        SnapshotManifest snapshot = loop.Shard.Snapshots.Newest(id)?.Manifest ?? default;
+        bool isIntact = name is not null && log.BaseIndex <= snapshot.Index && log.Holes.Count == 0;
+        (last, ulong term) = last > snapshot.Index ? (last, log.TermAt(last)) : (snapshot.Index, snapshot.Term);
+        return new(id, name ?? $"{id}", 0, contract, snapshot.Index, last, term, [], isIntact, false, false);
+    }
+
+    private uint[] VotersOf(uint id) =>
+        [.. MembersOf(id).Members.ToArray().Where(static row => row.IsVoter).Select(static row => row.Replica)];
+
     private Configuration MembersOf(uint id)
     {
         if (recovery.Closed.Members.TryGetValue(id, out Configuration? members))
@@ -159,6 +207,13 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
             return false;
         }
 
+        // A group that has faulted may not have written its last entries.
+        ulong last = ulong.Clamp(loop.Shard.Log.Index.LastOf(id), group.Suffix.BaseIndex, group.Suffix.LastIndex);
+        _closedCopies[id] = CopyOf(id, group.Name, group.Contract.Fingerprint(), group.Suffix, last) with
+        {
+            IsSigned = group.Options.Keys is not null,
+            MayBeDocument = group.Options.IsLocal,
+        };
         recovery.Closed.Names.Add(id, group.Name);
         recovery.Closed.Members.Add(id, group.Configuration);
         _ = _knownGroups.Add(id);

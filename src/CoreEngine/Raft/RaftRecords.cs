@@ -61,6 +61,15 @@ internal sealed class RaftRecords : IProtocolRecovery
         return loop.Shard.Log.TryAppend(record);
     }
 
+    /// <summary>Such a record without a vote, for a log that a restore writes.</summary>
+    internal static byte[] HardStateOf(uint group, ulong term, ulong commit)
+    {
+        byte[] record = new byte[RecordHeader.SizeOf(HardStateBodyBytes)];
+        BinaryPrimitives.WriteUInt64LittleEndian(record.AsSpan(RecordHeader.Bytes + 8), commit);
+        RecordHeader.Seal(record, HardStateBodyBytes, RecordType.HardState, 0, group, commit, term);
+        return record;
+    }
+
     /// <summary>Reads what <see cref="StageHardState"/> wrote.</summary>
     private static bool TryReadHardState(ReadOnlySpan<byte> record, out uint vote, out ulong commit)
     {

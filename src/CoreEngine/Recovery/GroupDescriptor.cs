@@ -12,7 +12,8 @@ namespace CoreEngine.Recovery;
 /// <remarks>
 /// Body, little endian: <c>u64 contract | u32 version | u32 memberCount | u32 member ... | u32 nameLength | name
 /// in UTF-8</c>. Version 1 means Raft. Version 2, which older builds refuse, appends <c>u8 protocol |
-/// u64 settings</c>. Version 1 may end with the byte 1 for <see cref="WasDiscarded"/>, which older builds ignore.
+/// u64 settings</c>. Version 1 may end with the byte 1 for <see cref="WasDiscarded"/>, or with the byte 2 and
+/// <c>u64</c> <see cref="Backup"/>. Older builds ignore both.
 /// </remarks>
 internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Members, ProtocolKind Protocol =
     ProtocolKind.Raft)
@@ -28,11 +29,14 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
     /// <summary>An earlier log of this local group was discarded.</summary>
     internal bool WasDiscarded { get; init; }
 
+    /// <summary>Identifies the backup from which a restore wrote the group's first entries; otherwise 0.</summary>
+    internal ulong Backup { get; init; }
+
     internal byte[] ToRecord(uint group)
     {
         byte[] name = Encoding.UTF8.GetBytes(Name);
         bool isRaft = Protocol == ProtocolKind.Raft;
-        ReadOnlySpan<byte> mark = WasDiscarded ? [1] : [];
+        ReadOnlySpan<byte> mark = WasDiscarded ? [1] : Backup == 0 ? [] : MarkOf(Backup);
         int length = FixedBytes + (4 * Members.Length) + name.Length + (isRaft ? mark.Length : ProtocolBytes);
         byte[] record = new byte[RecordHeader.SizeOf(length)];
         Span<byte> body = record.AsSpan(RecordHeader.Bytes);
@@ -99,7 +103,17 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
             {
                 Settings = version == RaftVersion ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(body[^sizeof(ulong)..]),
                 WasDiscarded = version == RaftVersion && body[(4 + nameLength)..] is [1],
+                Backup = version == RaftVersion && body[(4 + nameLength)..] is [2, .. { Length: sizeof(ulong) } backup]
+                    ? BinaryPrimitives.ReadUInt64LittleEndian(backup)
+                    : 0,
             }
             : null;
+    }
+
+    private static byte[] MarkOf(ulong backup)
+    {
+        byte[] mark = [2, .. new byte[sizeof(ulong)]];
+        BinaryPrimitives.WriteUInt64LittleEndian(mark.AsSpan(1), backup);
+        return mark;
     }
 }

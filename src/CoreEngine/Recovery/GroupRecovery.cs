@@ -213,8 +213,7 @@ internal sealed class GroupRecovery(
                 group.PossibleLoss |= (StateLoss)header.Index & StateLoss.All;
                 break;
             case RecordType.Configuration:
-                group.Descriptor = GroupDescriptor.Read(header, record);
-                group.Error ??= group.Descriptor is null ? "its descriptor is malformed" : null;
+                group.Describe(GroupDescriptor.Read(header, record));
                 break;
             default:
                 PassToProtocols(group, header, record);

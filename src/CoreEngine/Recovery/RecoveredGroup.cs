@@ -31,6 +31,10 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
 
     internal GroupDescriptor? Descriptor { get; set; }
 
+    /// <summary>Null unless a restore wrote the group's first entries. Until the group is first opened, this is its
+    /// only descriptor, and names no members.</summary>
+    internal GroupDescriptor? Restored { get; private set; }
+
     /// <summary>The first configuration; null until the group has been bootstrapped here.</summary>
     internal Configuration? First { get; set; }
     /// <summary>The newest snapshot; null when there is none.</summary>
@@ -81,6 +85,15 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
 
     private bool IsBlank => First is null && Snapshot is null && Term == 0
         && Suffix.LastIndex == 0 && Trimmed.Index == 0 && LostBase == 0 && !IsRestarted && ProtocolState is null;
+
+    /// <summary>Replays a descriptor.</summary>
+    /// <param name="descriptor">Null if it is malformed.</param>
+    internal void Describe(GroupDescriptor? descriptor)
+    {
+        Restored = descriptor is { Backup: not 0 } ? descriptor : null;
+        Descriptor = Restored is { Members: [] } ? null : descriptor;
+        Error ??= descriptor is null ? "its descriptor is malformed" : null;
+    }
 
     /// <summary>Replays the replacement of the log by a snapshot at an index. Index 0 resets the group.</summary>
     internal void Restart(ulong index, ulong term)

@@ -49,7 +49,8 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
     /// <exception cref="EngineOpenException">The group is not opened as it was when the backup was taken.</exception>
     internal static void Verify(RecoveredGroup group, GroupDescriptor wanted, GroupOptions options)
     {
-        if (group.Descriptor is not null || Of(group.Snapshot) is not { } point)
+        RestorePoint? point = group.Restored is { } it ? new(it.Backup, 0, it.Name, false) : Of(group.Snapshot);
+        if (group.Descriptor is not null || point is null)
         {
             return;
         }
@@ -58,7 +59,7 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
             && wanted.Name.StartsWith(point.Name[..^1], StringComparison.Ordinal));
         string? problem = !isNamed || point.IsDocument != options.IsLocal
             ? $"it is {new Context.GroupIdentity(point.Name, 0, point.IsDocument)} there; use that name or another ID"
-            : group.Snapshot!.Manifest.Commit.Contract != wanted.Contract
+            : (group.Restored?.Contract ?? group.Snapshot!.Manifest.Commit.Contract) != wanted.Contract
             ? "it had another protocol or GroupOptions.Lease; use the original settings"
             : wanted.Members.Length == 0
             ? "Join is set or InitialMembers omits this replica; a joining replica needs an empty directory"

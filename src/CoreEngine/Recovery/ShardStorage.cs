@@ -16,6 +16,9 @@ namespace CoreEngine.Recovery;
 /// <remarks>Shard 0 lives in the data directory itself, the others each in a directory below it.</remarks>
 internal sealed class ShardStorage : IDisposable
 {
+    /// <summary>Exists while a restore appends entries to logs that it has formatted.</summary>
+    internal const string RestoringFile = "restoring.txt";
+
     private SegmentedLog? _log;
     private SnapshotStore? _snapshots;
 
@@ -108,6 +111,14 @@ internal sealed class ShardStorage : IDisposable
         }
     }
 
+    /// <summary>Opens a shard's log to append to it without an engine. Blocking.</summary>
+    internal static SegmentedLog OpenLog(IIoRing ring, EngineOptions options, int shard)
+    {
+        LogOptions log = OptionsOf(options.SegmentBytes, shard, options.Shards) with { Seed = Ambient.NextRandom() };
+        LogOpenResult result = SegmentedLog.Open(ring, log, options.Replica, null, new GroupRecovery([]));
+        return result.Log ?? throw new EngineOpenException($"cannot open {options.Directory}: {result.Message}");
+    }
+
     /// <summary>The files of all shards that match any of the patterns.</summary>
     internal static List<string> FindFiles(string directory, params string[] patterns) =>
     [
@@ -125,6 +136,13 @@ internal sealed class ShardStorage : IDisposable
             throw new EngineOpenException(
                 $"replica {options.Replica} cannot open {options.Directory}: the directory of shard {shard}, {home}, "
                 + "is missing. Mount it, or remove this replica from its groups and add it with an empty directory");
+        }
+
+        if (File.Exists(Path.Combine(options.Directory, RestoringFile)))
+        {
+            throw new EngineOpenException(
+                $"replica {options.Replica} cannot open {options.Directory}: its restore was interrupted. Delete the "
+                + "directory, and restore the backup again");
         }
 
         if (shard == 0 && PrivateFiles.FindExposure(Path.Combine(home, LogFormat.SuperblockFile)) is { } exposure)

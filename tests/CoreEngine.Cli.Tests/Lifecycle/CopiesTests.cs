@@ -135,7 +135,7 @@ public sealed class CopiesTests
     }
 
     [SimulatedFact]
-    public async Task A_newcomer_is_unready_and_takes_no_backup_without_a_group_that_is_closed_elsewhere()
+    public async Task A_newcomer_is_unready_without_a_group_that_is_closed_elsewhere_and_backs_it_up()
     {
         await using Site site = await FormAsync(Parts.Group | Parts.Tenant);
         await CloseTenantAsync(site);
@@ -143,9 +143,8 @@ public sealed class CopiesTests
         await site.StartAsync(4);
         await site.UntilUnreadyAsync(4, "'tenant' cannot heal");
 
-        var refusal = await Assert.ThrowsAsync<BackupException>(
-            () => site.Deployment.BackUpAsync(4, $"{site.Deployment.DirectoryOf(4)}.backup"));
-        Assert.Contains("'tenant' is stored on replica 1", refusal.Message, StringComparison.Ordinal);
+        BackupSummary backup = await EngineOf(site, 4).BackupAsync(System.IO.Stream.Null);
+        Assert.Contains(backup.Items, static it => it.Name == "tenant");
 
         await ((HostedDeployment)site.Deployment).SetTenantAsync(isOpen: true);
         await UntilAsync(async () => (await site.Deployment.CheckAsync(4)).IsReady);
@@ -247,8 +246,11 @@ public sealed class CopiesTests
         await site.AuditWritesAsync();
         SpareCopyTests.ExhaustMemory(EngineOf(site, 3));
         Document reopened = await OpenAsync(1);
-        BackupSummary backup = await EngineOf(site, 1).BackupAsync(System.IO.Stream.Null);
-        Assert.Contains("part of 'notes', which replica 3", Assert.Single(backup.Warnings), StringComparison.Ordinal);
+        BackupException refused = await Assert.ThrowsAsync<BackupException>(
+            async () => await EngineOf(site, 1).BackupAsync(System.IO.Stream.Null));
+        Assert.Matches("'notes'.*Replica 3 is short of memory", refused.Message);
+        BackupSummary stale = await EngineOf(site, 1).BackupAsync(System.IO.Stream.Null, allowStale: true);
+        Assert.Contains("part of 'notes', which replica 3", Assert.Single(stale.Warnings), StringComparison.Ordinal);
 
         Assert.Matches("Degraded.*notes: it was closed with changes", $"{await site.Deployment.CheckAsync(3)}");
         await site.ReachAsync(HealthStatus.Healthy);

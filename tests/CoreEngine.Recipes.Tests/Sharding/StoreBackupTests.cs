@@ -138,8 +138,7 @@ public sealed class StoreBackupTests
         _ = await AssertRefusedAsync(engines[1], "'audit' is stored on replica 2 but is not open on this one");
 
         await second.DisposeAsync();
-        BackupException closed = await AssertRefusedAsync(engines[2], "'test@2#");
-        Assert.Contains("DeleteGroupAsync", closed.Message, StringComparison.Ordinal);
+        _ = await AssertRefusedAsync(engines[2], "'test' is stored on replica 1 but is not open on this one");
         Assert.Equal(1, (await BackUpAsync(engines[2], "audit"))[VersionOffset]);
         BackupException down = await AssertRefusedAsync(engines[1], "quorum for every range", ["test"], stale: true);
         Assert.True(down.Refusal.IsTransient);
@@ -190,7 +189,13 @@ public sealed class StoreBackupTests
         _ = await cluster.RestoreAsync(backup);
         EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
         Assert.Contains("stored with ID 100", error.Message, StringComparison.Ordinal);
-        _ = await AssertRefusedAsync(cluster.Engine(1), "'test@*' with ID 100 is stored on this replica");
+        await using (var again = new DiskStore(new() { MapGroup = 100 }, 1))
+        {
+            _ = await again.RestoreAsync(await BackUpAsync(cluster.Engine(1)));
+            _ = await again.StartAllAsync();
+            await CheckAsync(again[1], 0);
+        }
+
         await using ShardedStore store = await ShardedStore.OpenAsync(
             cluster.Engine(1), "test", new() { MapGroup = 100, Timeout = StoreCluster.Timeout });
         await CheckAsync(store, 0);

@@ -52,6 +52,8 @@ internal sealed class ControlState
 
     internal int Documents => _documents.Count;
 
+    internal IEnumerable<uint> Ids => _documents.Keys;
+
     /// <summary>The first state of a cluster restored from a backup: no members, and all old actors retired.</summary>
     internal static ControlState Restored(int actors, List<ControlDocument> documents)
     {

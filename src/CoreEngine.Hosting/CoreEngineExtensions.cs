@@ -85,7 +85,7 @@ public static class CoreEngineExtensions
     /// It opens no port, and <see cref="EngineOptions.Directory"/> is a new temporary directory that is deleted with
     /// the host. Call it before or after <see cref="AddCoreEngine"/>.</summary>
     /// <param name="services">The host's services.</param>
-    /// <param name="restoreFrom">A backup file to start from, or null to start empty.</param>
+    /// <param name="restoreFrom">A backup to start from, without its Data Protection keys. Null starts empty.</param>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]
     public static IServiceCollection UseInMemoryCoreEngine(
         this IServiceCollection services, string? restoreFrom = null) =>
@@ -93,7 +93,7 @@ public static class CoreEngineExtensions
 
     /// <inheritdoc cref="UseInMemoryCoreEngine(IServiceCollection, string?)" path="/summary"/>
     /// <param name="builder">The builder of a <c>WebApplicationFactory</c>.</param>
-    /// <param name="restoreFrom">A backup file to start from, or null to start empty.</param>
+    /// <param name="restoreFrom">A backup to start from, without its Data Protection keys. Null starts empty.</param>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]
     public static IWebHostBuilder UseInMemoryCoreEngine(this IWebHostBuilder builder, string? restoreFrom = null)
     {

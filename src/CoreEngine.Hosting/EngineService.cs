@@ -119,7 +119,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         ILogger logger = loggers.CreateLogger(HostingLog.Category);
         if (settings.Test is { } test)
         {
-            await test.RestoreAsync(options).ConfigureAwait(false);
+            await test.RestoreAsync(options, settings.KeyRing).ConfigureAwait(false);
             return await Engine.OpenAsync(options).ConfigureAwait(false);
         }
 

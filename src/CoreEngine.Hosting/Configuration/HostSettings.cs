@@ -67,6 +67,9 @@ internal sealed class HostSettings
     /// <summary>Whether the host's environment is Development.</summary>
     internal bool IsDevelopment { get; private init; }
 
+    /// <summary>The name of the group that holds the Data Protection keys, or null.</summary>
+    internal string? KeyRing { get; private init; }
+
     internal string? RestoreFrom { get; }
 
     internal ClusterId? RestoreFromCluster { get; }
@@ -107,6 +110,7 @@ internal sealed class HostSettings
         var settings = new HostSettings(binder, section, engine, test)
         {
             IsDevelopment = environment?.IsDevelopment() == true,
+            KeyRing = builder.Shared.Find(static it => it.Kind == ServiceKind.Keys)?.Name,
         };
         binder.RequireKnownKeys(section.GetSection(nameof(Groups)), builder.Groups.Keys);
         binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);

@@ -4,6 +4,7 @@ using System.Net;
 using System.Reflection;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Backup;
 using CoreEngine.Crypto;
 using CoreEngine.IO;
 using CoreEngine.Model;
@@ -90,14 +91,18 @@ internal sealed class TestReplica(string? backup) : IDisposable
     }
 
     /// <summary>Loads the test's backup, if it has one, from whichever cluster it is.</summary>
-    internal async Task RestoreAsync(EngineOptions options)
+    /// <param name="options">The adapted options.</param>
+    /// <param name="keyRing">The group of the Data Protection keys, if any. It starts empty, because its keys would
+    /// let the test read and forge the cookies of the service that was backed up.</param>
+    internal async Task RestoreAsync(EngineOptions options, string? keyRing)
     {
         if (backup is not null)
         {
             using FileStream file = File.OpenRead(backup);
             BackupSummary summary = await Engine.VerifyBackupAsync(file).ConfigureAwait(false);
             file.Position = 0;
-            _ = await Engine.RestoreAsync(file, options, summary.Cluster).ConfigureAwait(false);
+            _ = await new DirectoryRestore(options, summary.Cluster, default) { Omitted = keyRing }.RunAsync(file)
+                .ConfigureAwait(false);
             options.Memory!.Load(options.Directory, options.Shards);
         }
     }

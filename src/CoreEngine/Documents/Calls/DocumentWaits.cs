@@ -115,7 +115,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         {
             Wait wait = _waits[i];
             int age = AgeOf(wait);
-            bool isReached = age == 0 && (IsReached(wait) || (wait.ReadersMin > 0 && !PromptReaders(wait, nowNs)));
+            bool isReached = age == 0 && IsReached(wait, nowNs);
             if (isReached || age > 0 || nowNs >= wait.DeadlineNs)
             {
                 End(wait, isReached ? default : new(age == 0 ? RefusalCode.Behind : RefusalCode.AnotherHistory));
@@ -358,10 +358,11 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     /// <summary>Positive for a token of an earlier history. A later one waits: this replica may be outdated.</summary>
     private int AgeOf(Wait wait) => wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
 
-    private bool IsReached(Wait wait)
+    private bool IsReached(Wait wait, long nowNs)
     {
         VersionVector vector = machine.State.Vector;
-        return wait.Missing <= 0 && wait.Token.IsCoveredBy(vector) && vector.Includes(wait.Wanted);
+        return (wait.Missing <= 0 && wait.Token.IsCoveredBy(vector) && vector.Includes(wait.Wanted))
+            || (wait.ReadersMin > 0 && !PromptReaders(wait, nowNs));
     }
 
     /// <summary>Returns the mask of the replicas that have a wait's events, and updates their count.</summary>

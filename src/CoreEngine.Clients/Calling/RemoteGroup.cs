@@ -34,6 +34,8 @@ internal sealed class RemoteGroup<TMachine>(
     public (uint Id, ulong History)? Identity =>
         caller.Link.Last?.Find(service) is { } state ? (state.Group, state.History) : null;
 
+    private long NewDeadlineMs => Ambient.TickCount + (long)settings.Timeout.TotalMilliseconds;
+
     public ValueTask<CommandResult<TResult>> InvokeCommandAsync<TArguments, TResult>(
         ReplicatedMethod<TArguments, TResult> method,
         TArguments arguments,
@@ -176,7 +178,7 @@ internal sealed class RemoteGroup<TMachine>(
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
 
         // Null while the last result is known to be current.
-        long? dueMs = Ambient.TickCount + (long)terms.Timeout.TotalMilliseconds;
+        long? dueMs = NewDeadlineMs;
         for (ByteString known = ByteString.Empty; !stop.IsCancellationRequested && !caller.Link.IsStopped;)
         {
             Call call = first.Clone();
@@ -192,14 +194,7 @@ internal sealed class RemoteGroup<TMachine>(
             Answer answer = await next.ConfigureAwait(false);
             QueryResult<TResult> result = ResultOf(answer, method);
             RequireLive(method.Name, answer, result.Point.Refusal);
-            dueMs = result.IsGranted ? null : dueMs ?? Ambient.TickCount + (long)terms.Timeout.TotalMilliseconds;
-            if (Ambient.TickCount >= dueMs && !caller.Link.IsStopped)
-            {
-                throw new InvalidOperationException(
-                    $"The live query '{method.Name}' has ended, because no replica has confirmed its result within "
-                    + $"ProposalTimeout. Start it again. {answer.Reply?.Query.Error ?? answer.Cause}");
-            }
-
+            dueMs = result.IsGranted ? null : RequireTime(method.Name, answer, dueMs);
             TimeSpan wait = result.IsGranted ? TimeSpan.FromMilliseconds(answer.Reply!.Query.PauseMs) : WatchPause;
             Task pause = known.IsEmpty && result.IsGranted ? Task.CompletedTask : Ambient.Delay(wait, stop.Token);
             if (result.IsGranted && Bytes.Share(SHA256.HashData(answer.Reply!.Query.Result.Span)) is var hash
@@ -214,6 +209,14 @@ internal sealed class RemoteGroup<TMachine>(
 
         cancellationToken.ThrowIfCancellationRequested();
     }
+
+    /// <summary>After a failed call: returns when the live query ends unless a replica confirms its result.</summary>
+    private long RequireTime(string name, in Answer answer, long? dueMs) =>
+        Ambient.TickCount >= dueMs && !caller.Link.IsStopped
+            ? throw new InvalidOperationException(
+                $"The live query '{name}' has ended, because no replica has confirmed its result within "
+                + $"ProposalTimeout. Start it again. {answer.Reply?.Query.Error ?? answer.Cause}")
+            : dueMs ?? NewDeadlineMs;
 
     /// <summary>A replica that has left or stopped the group is no reason to end at once, because the client moves. Nor
     /// is a queue that other calls have filled, as in an outage.</summary>

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Clients;
 using CoreEngine.Clients.Transport;
@@ -10,6 +11,8 @@ using CoreEngine.Recipes.Locks;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 using Google.Protobuf;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -113,14 +116,14 @@ public sealed class FailoverTests
         await using IAsyncEnumerator<string?> live = notes.WatchFindAsync("k").GetAsyncEnumerator();
         Assert.True(await live.MoveNextAsync());
         Task<bool> next = live.MoveNextAsync().AsTask();
-        Isolate(await site.ReplicaOfAsync(A));
+        Isolate(site, await site.ReplicaOfAsync(A));
         await Ambient.Delay(30_000);
         Assert.False(next.IsCompleted);
         _ = await notes.AppendAsync("k", "x", NewKey());
         Assert.Equal((true, "x"), (await next, live.Current));
 
         next = live.MoveNextAsync().AsTask();
-        Replicas().ForEach(Isolate);
+        Replicas().ForEach(it => Isolate(site, it));
         DateTimeOffset start = Ambient.UtcNow;
         Task stopping = trouble is "stopped" ? site.StopReplicasAsync() : Task.CompletedTask;
         var error = await Assert.ThrowsAsync<InvalidOperationException>(() => next.Within(TimeSpan.FromSeconds(25)));
@@ -128,12 +131,23 @@ public sealed class FailoverTests
         Assert.Contains("no replica has confirmed its result", error.Message, StringComparison.Ordinal);
         Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 10, 25);
         await stopping;
+    }
 
-        void Isolate(int replica) => Replicas().Except([replica]).Select(site.MachineOf).ToList().ForEach(other =>
-        {
-            _ = site.MachineOf(replica).Cuts.Add(other);
-            _ = other.Cuts.Add(site.MachineOf(replica));
-        });
+    [SimulatedFact]
+    public async Task A_client_watches_its_cookie_keys_again_once_the_quorum_is_back()
+    {
+        await using ClientSite site = await StartAsync(static it => it.AddDataProtectionKeys());
+        IDataProtector protector = site.Get<IDataProtectionProvider>(B).CreateProtector("test");
+        string cookie = await Task.Run(() => protector.Protect("secret"));
+        Replicas().ForEach(it => Isolate(site, it));
+        await Ambient.Delay(30_000);
+        Assert.Equal("secret", await Task.Run(() => protector.Unprotect(cookie)));
+
+        Replicas().ForEach(it => site.MachineOf(it).Cuts.Clear());
+        await site.Hosts.StartAllAsync();
+        await Task.Run(() => site.Get<IKeyManager>(A).RevokeAllKeys(DateTimeOffset.UtcNow));
+        await Ambient.Delay(2000);
+        await Assert.ThrowsAsync<CryptographicException>(() => Task.Run(() => protector.Unprotect(cookie)));
     }
 
     [SimulatedFact]
@@ -391,5 +405,14 @@ public sealed class FailoverTests
 
         private void Add(int process, HistoryEventType type, HistoryFunction function, string key, string? value) =>
             Events.Add(new(Events.Count, Events.Count, process, type, function, key, value));
+    }
+
+    private static void Isolate(ClientSite site, int replica)
+    {
+        foreach (int other in Replicas().Except([replica]))
+        {
+            _ = site.MachineOf(replica).Cuts.Add(site.MachineOf(other));
+            _ = site.MachineOf(other).Cuts.Add(site.MachineOf(replica));
+        }
     }
 }

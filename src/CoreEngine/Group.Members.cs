@@ -8,8 +8,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
-using CoreEngine.IO;
-using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Releases;
@@ -138,21 +136,7 @@ public sealed partial class Group
                 + "Assign exclusive work with a replicated command instead.");
         }
 
-        while (true)
-        {
-            GroupEvents.State leading = await WaitForAsync(
-                static state => state.Leadership is { Lost.IsCancellationRequested: false }, cancellationToken)
-                .ConfigureAwait(false);
-            long leftNs = leading.Values.ExclusiveAtNs - MonotonicClock.Now();
-            if (leftNs <= 0)
-            {
-                return leading.Leadership!;
-            }
-
-            TimeSpan left = TimeSpan.FromMilliseconds((leftNs / 1_000_000) + 1);
-            await leading.Replaced.Task.WaitAsync(left, Ambient.Time, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
+        return await GroupEvents.WaitForLeadershipAsync(WaitForAsync, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Yields <see cref="Members"/> now and after each change, until the group closes or faults. A slow

@@ -45,6 +45,29 @@ internal sealed class GroupEvents(GroupContext group)
         }
     }
 
+    /// <summary>Any thread. Returns this replica's leadership once no earlier leader can still have one.</summary>
+    /// <param name="waitFor">Waits for a state, and throws if the group ends.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    internal static async Task<Leadership> WaitForLeadershipAsync(
+        Func<Func<State, bool>, CancellationToken, Task<State>> waitFor, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            State leading =
+                await waitFor(static it => it.Leadership is { Lost.IsCancellationRequested: false }, cancellationToken)
+                    .ConfigureAwait(false);
+            long leftNs = leading.Values.ExclusiveAtNs - MonotonicClock.Now();
+            if (leftNs <= 0)
+            {
+                return leading.Leadership!;
+            }
+
+            TimeSpan left = TimeSpan.FromMilliseconds((leftNs / 1_000_000) + 1);
+            await leading.Replaced.Task.WaitAsync(left, Ambient.Time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     /// <summary>The shard's thread, or any thread once that has ended. Allocates only after a change.</summary>
     internal void Update()
     {

@@ -38,6 +38,24 @@ public sealed class LockServerTests
     }
 
     [Fact]
+    public async Task CE_LOCK_neither_grants_nor_renews_for_a_lease_after_a_restore()
+    {
+        using var backup = new MemoryStream();
+        await using ServedReplica old = await ServedReplica.StartAsync();
+        using RespWire before = old.Connect();
+        string id = Call(before, "OPEN 7 3600000")[1..];
+        _ = await old.State.Engine.Host.BackupAsync(backup);
+        backup.Position = 0;
+
+        await using ServedReplica restored = await ServedReplica.StartAsync(backup: backup);
+        _ = await restored.State.Group.WaitForLeadershipAsync();
+        using RespWire after = restored.Connect();
+        Assert.All(
+            ["OPEN 8 1000", $"RENEW {id} 7", $"TRY {id} 7 1 a 1"],
+            words => Assert.StartsWith("-UNKNOWN After a restore", Call(after, words), StringComparison.Ordinal));
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task CE_LOCK_is_refused_while_a_member_may_run_the_previous_release()
     {

@@ -42,11 +42,10 @@ internal sealed class ServedReplica : IAsyncDisposable
     internal static async Task<ServedReplica> StartAsync(
         int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null, long heapInUse = 0,
         ClientSecurity? security = null, int? featureLevel = null,
-        IPAddress? listen = null, bool isPortable = false)
+        IPAddress? listen = null, bool isPortable = false, Stream? backup = null)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
         var directory = new ScratchDirectory();
-        Engine.Format(directory.Path, new ClusterId(1, 2), 1, SegmentBytes);
         var options = new EngineOptions
         {
             Replica = 1,
@@ -56,6 +55,15 @@ internal sealed class ServedReplica : IAsyncDisposable
             MemoryBudgetBytes = heapInUse < heapBytes ? null : 1,
         };
         options = featureLevel is { } level ? options with { FeatureLevel = level } : options;
+        if (backup is null)
+        {
+            Engine.Format(directory.Path, new ClusterId(1, 2), 1, SegmentBytes);
+        }
+        else
+        {
+            _ = await Engine.RestoreAsync(backup, options);
+        }
+
         Engine engine = await Engine.OpenAsync(options);
         var machine = new KeyValueMachine(new KeyValueStoreOptions());
         Group group = await engine.OpenGroupAsync("kv", machine, GroupOptions.Raft());

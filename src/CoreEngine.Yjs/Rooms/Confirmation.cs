@@ -41,7 +41,8 @@ internal sealed class Confirmation(Room room, SendQueue outbox) : IAsyncDisposab
         {
             // This covers the whole room, because a client does not resend what only this replica has.
             Document document = room.Store.Document;
-            DocumentReceipt receipt = await document.CommitAsync(room.Store.NoChange, null, ended).ConfigureAwait(false);
+            DocumentReceipt receipt =
+                await document.CommitAsync(room.Store.NoChange, null, ended).ConfigureAwait(false);
             while (receipt.Outcome == Outcome.LocalOnly)
             {
                 // A wait can fail at once, as when too many are queued.

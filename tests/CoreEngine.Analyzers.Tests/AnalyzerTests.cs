@@ -21,11 +21,13 @@ namespace CoreEngine.Analyzers.Tests;
 
 public class AnalyzerTests
 {
-    private static readonly CSharpCompilation Prelude = CSharpCompilation.Create(
+    private const string Referenced = @"^(System|CoreEngine|DistributedLock|Microsoft\.Extensions)";
+
+    internal static readonly CSharpCompilation Prelude = CSharpCompilation.Create(
         "Cases",
         [CSharpSyntaxTree.ParseText(Read("Prelude.txt"))],
         ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
-            .Where(static path => Regex.IsMatch(Path.GetFileName(path), @"^(System|CoreEngine|Microsoft\.Extensions)"))
+            .Where(static path => Regex.IsMatch(Path.GetFileName(path), Referenced))
             .Select(static path => MetadataReference.CreateFromFile(path)),
         new(OutputKind.DynamicallyLinkedLibrary, nullableContextOptions: NullableContextOptions.Enable));
 
@@ -41,6 +43,7 @@ public class AnalyzerTests
     [InlineData("Endpoints", "EnableRequestDelegateGenerator")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
+    [InlineData("Discards")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")
     {
         string source = Read($"{name}.txt");
@@ -73,11 +76,13 @@ public class AnalyzerTests
     [InlineData("Json")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
+    [InlineData("Discards")]
     public async Task Code_that_does_not_compile_fails_no_check(string name)
     {
         var random = new Random(1);
         string broken = Regex.Replace(Read($"{name}.txt"), @"\w+", word => random.Next(25) == 0 ? "" : word.Value);
-        Assert.DoesNotContain(await AnalyzeAsync(broken, "PublishAot", compiles: false), it => it.Id == "CE1000");
+        Assert.DoesNotContain(
+            await AnalyzeAsync(broken, "PublishAot", compiles: false), it => it.Id is "CE1000" or "AD0001");
     }
 
     [Fact]
@@ -86,7 +91,7 @@ public class AnalyzerTests
         IEnumerable<string> ids = new StateMachineAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id);
         string manual = Read("docs/reference/warnings.md");
         Assert.Equal(
-            [.. ids, "CE1020", "CE1021"],
+            [.. ids, "CE1020", "CE1021", "CE1022"],
             Regex.Matches(manual, @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
         Assert.Equal(ids, Regex.Matches(Read("CoreEngine.targets"), @"CE\d+").Select(static id => id.Value));
     }
@@ -126,11 +131,12 @@ public class AnalyzerTests
         Assert.NotSame(After("int B() => 2"), After("long B() => 2"));
     }
 
-    private static async Task<Diagnostic[]> AnalyzeAsync(string source, string setting, bool compiles = true)
+    internal static async Task<Diagnostic[]> AnalyzeAsync(string source, string setting, bool compiles = true)
     {
         Compilation compilation = Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source)), out var refused);
         var all = await compilation
-            .WithAnalyzers([new StateMachineAnalyzer()], new AnalyzerOptions([], new Settings(setting)))
+            .WithAnalyzers(
+                [new StateMachineAnalyzer(), new DiscardAnalyzer()], new AnalyzerOptions([], new Settings(setting)))
             .GetAllDiagnosticsAsync();
         string errors =
             string.Join('\n', all.Where(static it => it is { Severity: DiagnosticSeverity.Error, Id: [_, 'S', ..] }));
@@ -146,7 +152,7 @@ public class AnalyzerTests
         return whole;
     }
 
-    private static string Read(string name)
+    internal static string Read(string name)
     {
         using var reader = new StreamReader(typeof(AnalyzerTests).Assembly.GetManifestResourceStream(name)!);
         return reader.ReadToEnd();

@@ -16,6 +16,7 @@ internal static class LayerRules
     private static readonly Dictionary<string, string[]> Layers = new(StringComparer.Ordinal)
     {
         ["CoreEngine.Analyzers"] = [],
+        ["CoreEngine.CodeFixes"] = [],
         ["CoreEngine.Model"] = [],
         ["CoreEngine.Protocol"] = ["CoreEngine.Model"],
         ["CoreEngine.IO"] = ["CoreEngine.Model"],

@@ -46,8 +46,9 @@ internal static class Repository
     {
         string configuration = typeof(Repository).Assembly
             .GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        string framework =
-            project == "CoreEngine.Analyzers" ? "netstandard2.0" : new DirectoryInfo(AppContext.BaseDirectory).Name;
+        string framework = project is "CoreEngine.Analyzers" or "CoreEngine.CodeFixes"
+            ? "netstandard2.0"
+            : new DirectoryInfo(AppContext.BaseDirectory).Name;
         string path = Path.Combine(Root, "src", project, "bin", configuration, framework, $"{project}.dll");
         return File.Exists(path) ? path : throw new FileNotFoundException("the assembly was not built", path);
     }

@@ -70,6 +70,11 @@ public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reas
         }
     }
 
+    /// <summary>Returns this result if every effect was applied.</summary>
+    /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
+    public DeliveryResult EnsureSuccess() =>
+        Status == DeliveryStatus.Applied ? this : throw new InvalidOperationException($"{Status}: {Reason}", Error);
+
     internal static DeliveryResult Of(DeliveryStatus status, Exception error) =>
         new(status, Describe(error)) { Error = error };
 

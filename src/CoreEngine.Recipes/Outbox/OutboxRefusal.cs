@@ -34,9 +34,11 @@ public static class OutboxRefusalExtensions
             ? Array.Find(Refusals, refusal => error.StartsWith($"Outbox {refusal}: ", StringComparison.Ordinal))
             : OutboxRefusal.None;
 
-    /// <summary>Sessions cache the message in replicated state, so its prefix must never change.</summary>
-    internal static void ThrowIfRefused(this OutboxRefusal refusal)
+    /// <summary>Throws unless the refusal is None. In a typed state machine, that rejects the command.</summary>
+    /// <exception cref="CommandRejectedException">The outbox refused the effects. The message says why.</exception>
+    public static void EnsureSuccess(this OutboxRefusal refusal)
     {
+        // Sessions cache the message in replicated state, so its prefix must never change.
         if (refusal != OutboxRefusal.None)
         {
             throw new CommandRejectedException($"Outbox {refusal}: " + refusal switch

@@ -114,9 +114,9 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     protected void Emit(string key, ReadOnlySpan<byte> payload)
     {
         OutboxLimits limits = _limits ?? throw new InvalidOperationException("Call Emit only from Apply.");
-        Backlog.CheckKey(limits, key).ThrowIfRefused();
+        Backlog.CheckKey(limits, key).EnsureSuccess();
         var effect = new Effect(key, payload.ToArray());
-        Backlog.CheckCapacity(limits, _emitted.Count + 1, _emittedBytes + effect.Bytes).ThrowIfRefused();
+        Backlog.CheckCapacity(limits, _emitted.Count + 1, _emittedBytes + effect.Bytes).EnsureSuccess();
         _emitted.Add(effect);
         _emittedBytes += effect.Bytes;
     }
@@ -142,10 +142,10 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         if (MayEmit(command.Value))
         {
             limits = WithOverflow(limits, command.Value);
-            Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).ThrowIfRefused();
+            Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).EnsureSuccess();
             if (limits.HasShare && KeyOf(command.Value) is { } key)
             {
-                Backlog.CheckKey(limits, key).ThrowIfRefused();
+                Backlog.CheckKey(limits, key).EnsureSuccess();
             }
         }
 
@@ -154,7 +154,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         {
             _limits = limits;
             TReply reply = Apply(command.Value, context);
-            Backlog.Emit(context, limits, [.. _emitted]).ThrowIfRefused();
+            Backlog.Emit(context, limits, [.. _emitted]).EnsureSuccess();
             return reply;
         }
         catch (CommandRejectedException)
@@ -182,7 +182,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
 
         if (KeyOf(command) is { } key)
         {
-            Backlog.CheckKey(OutboxLimits.Overflow, key).ThrowIfRefused();
+            Backlog.CheckKey(OutboxLimits.Overflow, key).EnsureSuccess();
             return OutboxLimits.Overflow with { MaxKeyPercent = 100 };
         }
 

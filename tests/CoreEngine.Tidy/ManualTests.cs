@@ -4,9 +4,11 @@ using System.IO;
 using System.Linq;
 using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
+using System.Threading.Tasks;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
+using Microsoft.CodeAnalysis.Diagnostics;
 using Mono.Cecil;
 using Xunit;
 
@@ -45,7 +47,7 @@ public class ManualTests
         Path.GetDirectoryName(typeof(Microsoft.AspNetCore.Builder.WebApplication).Assembly.Location)!;
 
     [Fact]
-    public void Every_example_compiles_without_warnings()
+    public async Task Every_example_compiles_without_warnings()
     {
         SyntaxTree[] examples =
         [
@@ -68,10 +70,13 @@ public class ManualTests
         // The SDK suppresses this too: the SQLite driver targets an older runtime.
         compilation = compilation.WithOptions(
             compilation.Options.WithSpecificDiagnosticOptions([new("CS1701", ReportDiagnostic.Suppress)]));
-        _ = CSharpGeneratorDriver.Create(LoadJsonGenerator(), LoadReplicatedGenerator())
+        _ = CSharpGeneratorDriver
+            .Create(LoadJsonGenerator(), Load<IIncrementalGenerator>("Generation.ReplicatedGenerator"))
             .RunGeneratorsAndUpdateCompilation(compilation, out Compilation complete, out var reported);
         AssertNone(reported);
-        AssertNone(complete.GetDiagnostics().Where(found => found.Severity >= DiagnosticSeverity.Warning));
+        var all = await complete.WithAnalyzers([Load<DiagnosticAnalyzer>("DiscardAnalyzer")]).GetAllDiagnosticsAsync();
+        AssertNone(all.Where(found => found.Severity >= DiagnosticSeverity.Warning)
+            .Select(found => $"{found}: {found.Location.SourceTree?.GetText().ToString(found.Location.SourceSpan)}"));
     }
 
     [Fact]
@@ -132,9 +137,9 @@ public class ManualTests
         .LoadFrom(Path.Combine(AppContext.BaseDirectory, "System.Text.Json.SourceGeneration.dll"))
         .CreateInstance("System.Text.Json.SourceGeneration.JsonSourceGenerator")!;
 
-    private static IIncrementalGenerator LoadReplicatedGenerator() => (IIncrementalGenerator)System.Reflection.Assembly
+    private static T Load<T>(string name) => (T)System.Reflection.Assembly
         .LoadFrom(Repository.AssemblyOf("CoreEngine.Analyzers"))
-        .CreateInstance("CoreEngine.Analyzers.Generation.ReplicatedGenerator")!;
+        .CreateInstance($"CoreEngine.Analyzers.{name}")!;
 
     [Fact]
     public void Every_log_line_has_an_event_that_the_manual_lists()

@@ -38,7 +38,8 @@ public sealed partial class Group
     }
 
     /// <summary>Checks the <see cref="EngineOptions.MemoryBudgetBytes"/> of this replica and, with Raft, of the other
-    /// members. Call it before proposing a command that enlarges an in-memory state, and never in Apply.</summary>
+    /// members. Call it before proposing bytes that enlarge an in-memory state, and never in Apply. A typed command
+    /// needs no such call.</summary>
     /// <remarks>If the <see cref="IStateMachine.MemoryBytes"/> are unknown, this replica's whole heap counts as data
     /// from then on.</remarks>
     /// <param name="bytes">Roughly what the command adds, for pacing and estimates. Nothing is reserved.</param>
@@ -80,7 +81,7 @@ public sealed partial class Group
         return null;
     }
 
-    private Refusal ChargeMemory(int bytes)
+    internal Refusal ChargeMemory(int bytes)
     {
         HeapBudget? budget = _runtime.Context.EngineOptions.Budget;
         (uint fullest, int most) = (Replica, budget?.Charge(bytes) ?? 0);

@@ -120,6 +120,19 @@ public class AnalyzerTests
     }
 
     [Fact]
+    public void Only_commands_that_cannot_enlarge_the_state_pass_a_full_memory_budget()
+    {
+        Compilation shop =
+            Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(Read("Growth.txt"))), out var refused);
+        Assert.Empty(refused);
+        Assert.DoesNotContain(shop.GetDiagnostics(), static it => it.Severity == DiagnosticSeverity.Error);
+        Assert.Equal(
+            Regex.Matches(Read("Growth.txt"), @"Frees\w+(?=\()").Select(static it => it.Value),
+            Regex.Matches($"{shop.SyntaxTrees.Last()}", @"@(\w+) \{ get; \}.*FreesMemory = true")
+                .Select(static it => it.Groups[1].Value));
+    }
+
+    [Fact]
     public void An_edit_inside_a_method_keeps_the_generated_file()
     {
         GeneratorDriver driver = CSharpGeneratorDriver.Create(new ReplicatedGenerator());

@@ -46,9 +46,10 @@ internal static partial class FillingState
         int count = 0;
         do
         {
-            while (group.CheckMemory(orders.Length * text.Length).Code == RefusalCode.None)
+            while (await group.As<Shop>().ProposeAsync(orders)
+                is { Receipt.Refusal.Code: not RefusalCode.MemoryFull } added)
             {
-                count = (await group.As<Shop>().ProposeAsync(orders)).Reply;
+                count = added.Reply;
             }
 
             SnapshotResult snapshot = await group.SnapshotAsync();

@@ -26,6 +26,8 @@ internal static class Program
             FillingReplica.RunAsync(directory, replica, valueBytes, addresses),
         ["typed", string directory, string protocol, string address, string text] =>
             FillingState.RunAsync(directory, protocol == "hotstuff", address, text),
+        ["grow", string directory, string address, string heldMiB, string chars] =>
+            GrowingState.RunAsync(directory, address, heldMiB, chars),
         _ => ServeAsync(args),
     };
 

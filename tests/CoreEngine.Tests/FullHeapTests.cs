@@ -113,6 +113,22 @@ public sealed class FullHeapTests : IDisposable
         Assert.InRange(records, recordsMin, int.MaxValue);
     }
 
+    /// <summary>The state is stopped in time for a backup although its commands are tiny. A small one is not stopped,
+    /// even beside objects that fill the budget. Either accepts commands again once it is cleared.</summary>
+    [Theory]
+    [InlineData(0, 100_000, "MemoryFull")]
+    [InlineData(170, 10, "None")]
+    public async Task A_typed_state_is_stopped_by_its_own_size(int heldMiB, int chars, string refusal)
+    {
+        HostProcess.Format(_root.Sub("1"));
+        using ChildProcess replica =
+            Spawn(["grow", _root.Sub("1"), $"{Cluster.FreeAddress()}", $"{heldMiB}", $"{chars}"]);
+        string[] result = (await replica.ReadLineAsync().WaitAsync(Timeout))?.Split(' ') ?? [];
+        Assert.True(result.Length == 2, replica.Tail());
+        Assert.Equal(refusal, result[1]);
+        Assert.InRange(int.Parse(result[0], CultureInfo.InvariantCulture), 150, 3000);
+    }
+
     [Theory]
     [InlineData("set", "export 0")]
     [InlineData("set", "scan 0")]

@@ -84,7 +84,8 @@ internal sealed class MethodModel(IMethodSymbol method)
             $"/// <summary>The stored name and the serializers of <c>{method.Name}</c>.</summary>",
             $"{Access} static global::CoreEngine.Generated.ReplicatedMethod<{arguments}, {Result}> @{method.Name} "
                 + $"{{ get; }} = new({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
-                + $"static (machine, it, context) => {Body($"(({Code.Of(unit.Type)})machine)")});",
+                + $"static (machine, it, context) => {Body($"(({Code.Of(unit.Type)})machine)")})"
+                + $"{(FreesMemory(unit.Project) ? " { FreesMemory = true }" : "")};",
         ];
     }
 
@@ -115,6 +116,10 @@ internal sealed class MethodModel(IMethodSymbol method)
         ];
         return type.Name is "IEnumerable" || parts.Any(part => MayBeLazy(part, project, seen));
     }
+
+    /// <summary>An alarm may be what removes expired data, and no caller could retry it.</summary>
+    private bool FreesMemory(Project project) => IsAlarm || (!IsQuery
+        && (method.Attribute("Command").Argument("FreesMemory").Value as bool? ?? !new Growth(project).MayAdd(method)));
 
     private bool Reserves(string name) =>
         name == $"{method.Name}Arguments" || (IsQuery && name == $"Watch{method.Name}");

@@ -15,6 +15,9 @@ internal sealed class KeyRingMachine() : StateMachine<ImmutableList<string>, Key
     /// <summary>Its callers block threads of the pool, so it must not wait for one.</summary>
     public override bool InlineSafe => true;
 
+    /// <summary>The ring is bounded, and nobody can sign in once its keys have expired.</summary>
+    protected override bool FreesMemory(KeyRingChange command) => true;
+
     protected override bool Apply(KeyRingChange command, CommandContext context)
     {
         bool isPresent = State.Contains(command.Xml);

@@ -100,6 +100,13 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <summary>Whether a command might emit effects. Return false to let it run while the backlog is full.</summary>
     protected virtual bool MayEmit(TCommand command) => true;
 
+    /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.FreesMemory"/>
+    protected virtual bool FreesMemory(TCommand command) => false;
+
+    /// <inheritdoc/>
+    protected sealed override bool FreesMemory(OutboxCommand<TCommand> command) =>
+        command.Control is not null || FreesMemory(command.Value);
+
     /// <summary>The key under which a command emits, or null if that is not known before Apply. A command whose key
     /// has reached <see cref="OutboxLimits.MaxKeyPercent"/> is then refused before it runs.</summary>
     protected virtual string? KeyOf(TCommand command) => null;

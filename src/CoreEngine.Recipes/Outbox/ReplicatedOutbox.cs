@@ -31,6 +31,9 @@ public abstract class ReplicatedOutbox : OutboxStateMachine<object, Invocation, 
     protected abstract void DescribeMembers(ReplicatedModel model);
 
     /// <inheritdoc/>
+    protected sealed override bool FreesMemory(Invocation command) => command.FreesMemory;
+
+    /// <inheritdoc/>
     protected sealed override Invocation Apply(Invocation command, CommandContext context) =>
         _model.Apply(command, context);
 }

@@ -8,4 +8,7 @@ internal interface ITypedMachine
 
     /// <summary>Any thread: the bytes of all commands that this instance has decoded, after decompression.</summary>
     long CommandBytes { get; }
+
+    /// <summary>Any thread: what the commands of an in-memory state have allocated, with their garbage.</summary>
+    long AllocatedBytes { get; }
 }

@@ -19,10 +19,12 @@ internal sealed class HeapBudget(long? configuredBytes)
     internal const int AmplePercent = 75;
     internal const int FullPercent = 100;
 
+    /// <summary>The heap is measured whenever so much has been written.</summary>
+    internal const int SampleBytes = 256 * 1024;
+
     private const int WarningPercent = 85;
     private const double SnapshotShare = 0.8;
     private const long MiB = 1024 * 1024;
-    private const long SampleBytes = 256 * 1024;
     private const int WriteOverheadBytes = 128;
     private const int ForecastMs = 30_000;
     private const int EvictionWarningMs = 60_000;
@@ -203,6 +205,9 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>The live heap at the last full collection.</summary>
     internal static long SurvivedBytes() => LastFullCollection().PromotedBytes;
 
+    /// <summary>The same, unless the heap has shrunk since.</summary>
+    internal static long LiveBytes() => long.Min(Ambient.HeapBytes, SurvivedBytes());
+
     private static GCMemoryInfo LastFullCollection()
     {
         GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
@@ -221,7 +226,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>Scales the heap to fill the budget when a snapshot would reach its share of the limit.</summary>
     private long WithCopies(long heap)
     {
-        long copies = CountsWholeHeap && _isDefault ? CopyBytes?.Invoke(heap) ?? 0 : 0;
+        long copies = _isDefault ? CopyBytes?.Invoke(heap) ?? 0 : 0;
         double peak = heap + copies;
         return copies == 0 ? heap : long.Max(heap, (long)(Bytes * peak / (SnapshotShare * HeapLimit.Bytes)));
     }

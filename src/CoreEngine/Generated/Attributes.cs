@@ -19,7 +19,12 @@ public sealed class ReplicatedAttribute : Attribute
 /// <remarks>It may take a <see cref="CommandContext"/>. To fail one call, it throws
 /// <see cref="CommandRejectedException"/> before any change. Any other exception stops the group.</remarks>
 [AttributeUsage(AttributeTargets.Method)]
-public sealed class CommandAttribute : Attribute;
+public sealed class CommandAttribute : Attribute
+{
+    /// <summary>Lets the command run while a replica's memory budget is used up. Unless it is set, that holds for a
+    /// command whose code only removes items or changes values of a fixed size.</summary>
+    public bool FreesMemory { get; set; }
+}
 
 /// <summary>Marks a method that only reads the state. The caller gets a copy of its result.</summary>
 [AttributeUsage(AttributeTargets.Method)]

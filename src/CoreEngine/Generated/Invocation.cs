@@ -19,6 +19,9 @@ public abstract class Invocation
     /// <summary>The method's stored name.</summary>
     public abstract string Name { get; }
 
+    /// <inheritdoc cref="ReplicatedMethod{TArguments, TResult}.FreesMemory"/>
+    public abstract bool FreesMemory { get; }
+
     internal abstract void WriteCall(JsonSink sink);
 
     internal abstract void Run(object machine, in CommandContext context);

@@ -65,5 +65,7 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
     [EditorBrowsable(EditorBrowsableState.Never)]
     protected abstract void DescribeMembers(ReplicatedModel model);
 
+    private protected override bool MayGrow(Invocation command) => !command.FreesMemory;
+
     private protected override void RecordInitialState() => _snapshots.Prepare();
 }

@@ -45,6 +45,10 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     /// <summary>False for a command.</summary>
     public bool IsQuery { get; }
 
+    /// <summary>Whether the command runs while the memory budget is used up. See
+    /// <see cref="CommandAttribute.FreesMemory"/>.</summary>
+    public bool FreesMemory { get; init; }
+
     /// <summary>Converts a call to the JSON that the log holds: the method's name and its arguments.</summary>
     public ISerializer<TArguments> Arguments { get; }
 
@@ -113,6 +117,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         private TResult _result = default!;
 
         public override string Name => method.Name;
+
+        public override bool FreesMemory => method.FreesMemory;
 
         internal ReplicatedMethod<TArguments, TResult> Method => method;
 

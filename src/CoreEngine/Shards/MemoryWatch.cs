@@ -26,8 +26,9 @@ internal static class MemoryWatch
     internal static void Start(EngineHost host, PeerCalls calls)
     {
         HeapBudget budget = host.Options.Budget!;
-        budget.DataBytes = () => GroupsOf(host).Sum(static it => (it.Machine.MemoryBytes ?? 0) + KeyBytesOf(it));
         var copies = new SnapshotCopies(host);
+        budget.DataBytes = () =>
+            GroupsOf(host).Sum(static it => (it.Machine.MemoryBytes ?? 0) + KeyBytesOf(it)) + copies.StateBytes();
         budget.CopyBytes = copies.Estimate;
         var growth = new KeyTableGrowth(host, calls);
         _ = growth.Serve(budget);

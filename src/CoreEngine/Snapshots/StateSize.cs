@@ -1,5 +1,6 @@
 using System.Threading;
 using CoreEngine.Apply;
+using CoreEngine.Context;
 
 namespace CoreEngine.Snapshots;
 
@@ -9,6 +10,8 @@ internal sealed class StateSize(ITypedMachine? machine)
 {
     private long _capturedCommandBytes;
     private long _announcedBytes;
+    private long _capturedAllocatedBytes;
+    private long _capturedHeapBytes = machine is null ? 0 : HeapBudget.LiveBytes();
 
     /// <summary>The size in the newest snapshot; an upper bound while one is taken, and after one has failed.</summary>
     internal long Bytes { get; set; }
@@ -18,14 +21,22 @@ internal sealed class StateSize(ITypedMachine? machine)
 
     private long CommandBytes => machine?.CommandBytes ?? 0;
 
+    private long AllocatedBytes => machine?.AllocatedBytes ?? 0;
+
+    /// <summary>Like <see cref="Growth"/>, but also for commands that add more than they carry. The state has gained no
+    /// more than they allocated, nor than the heap has gained. Its strings take twice their JSON.</summary>
+    internal long GrowthIn(long heap) =>
+        long.Max(Growth, long.Min(AllocatedBytes - _capturedAllocatedBytes, heap - _capturedHeapBytes) / 2);
+
     /// <summary>Any thread: the application says what its next command adds, which can exceed the command.</summary>
     internal void Announce(int bytes) => Interlocked.Add(ref _announcedBytes, bytes);
 
     /// <summary>The state is being captured, or has been replaced.</summary>
     internal void Cover()
     {
-        Bytes += Growth;
-        _capturedCommandBytes = CommandBytes;
+        long heap = machine is null ? 0 : HeapBudget.LiveBytes();
+        Bytes += GrowthIn(heap);
+        (_capturedCommandBytes, _capturedAllocatedBytes, _capturedHeapBytes) = (CommandBytes, AllocatedBytes, heap);
         ForgetAnnounced();
     }
 

@@ -12,8 +12,11 @@ internal sealed class ApplyCursor
     internal long CommandBytes;
 
     [FieldOffset(72)]
+    internal long AllocatedBytes;
+
+    [FieldOffset(80)]
     internal CommandContext? Current;
 
-    [FieldOffset(184)]
+    [FieldOffset(192)]
     internal long Padding;
 }

@@ -26,6 +26,10 @@ internal abstract class CommandGate(int waitingMax)
 
     internal bool HasWaiting { get; private set; }
 
+    /// <summary>Applying has allocated enough for the next proposer to measure the heap. A lost update only delays
+    /// that.</summary>
+    internal bool HasAllocated { get; set; }
+
     /// <summary>See <see cref="ICommandFormat{T}.Shape"/>.</summary>
     internal abstract byte[] Shape { get; }
 
@@ -122,6 +126,9 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 
     /// <summary>Why commands are refused while a member may run 0.2.0; null if that release reads them.</summary>
     internal string? UpgradeReason { get; init; }
+
+    /// <summary>Whether a full memory budget refuses a command.</summary>
+    internal Predicate<T>? MayGrow { get; init; }
 
     /// <summary>Reads a command whole, or throws.</summary>
     internal ISerializer<T> Reader { get; } = StrictOf(lenient, CommandReaders.Any);

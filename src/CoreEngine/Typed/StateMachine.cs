@@ -84,6 +84,13 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// is not rolled back. Any other exception stops the group.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
 
+    /// <summary>Return true for a command that adds nothing to the state, such as a removal. All others are refused
+    /// with <c>MemoryFull</c> while a replica's memory budget is used up. The default is false.</summary>
+    /// <remarks>It runs on the proposer's thread, so it must not read <see cref="State"/>.</remarks>
+    protected virtual bool FreesMemory(TCommand command) => false;
+
+    private protected override bool MayGrow(TCommand command) => !FreesMemory(command);
+
     private protected override void WarnOfUncheckedFields(Action<string> warn)
     {
         base.WarnOfUncheckedFields(warn);

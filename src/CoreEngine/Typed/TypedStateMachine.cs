@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.Apply;
+using CoreEngine.Context;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Json;
 
@@ -41,6 +42,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     }
 
     long ITypedMachine.CommandBytes => Volatile.Read(ref _cursor.CommandBytes);
+
+    long ITypedMachine.AllocatedBytes => Volatile.Read(ref _cursor.AllocatedBytes);
 
     CommandContext? IReleasedMachine.Failed => Current;
 
@@ -102,7 +105,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         RecordInitialState();
         (_warn, _skips, Rules, Current) = (warn, skips, default, null);
-        return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
+        return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason, MayGrow = MayGrow };
     }
 
     void IReleasedMachine.SeedRandom(ulong groupId) => _groupId = groupId;
@@ -126,6 +129,9 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     protected virtual void OnVersionRaised(int previousVersion, CommandContext context)
     {
     }
+
+    /// <summary>Whether a full memory budget refuses the command. It runs on the proposer's thread.</summary>
+    private protected virtual bool MayGrow(TCommand command) => false;
 
     private protected virtual IComparableState? CaptureComparable() =>
         ((IStateMachine)this).Capture() as IComparableState;
@@ -233,9 +239,18 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private protected void ApplyAll(
         in CommittedBatch batch, ref ReplyWriter replies, Func<TCommand, CommandContext, TReply> apply)
     {
+        long allocated = GC.GetAllocatedBytesForCurrentThread();
         foreach (CommittedEntry entry in batch)
         {
             replies.ReplyTyped(entry, ApplyOne(entry, replies.IsWanted, apply));
+        }
+
+        // A small command can add much to the state, so its size alone would not pace the measurements.
+        long before = _cursor.AllocatedBytes;
+        _cursor.AllocatedBytes += GC.GetAllocatedBytesForCurrentThread() - allocated;
+        if (_cursor.AllocatedBytes / HeapBudget.SampleBytes != before / HeapBudget.SampleBytes)
+        {
+            Gate.HasAllocated = true;
         }
     }
 

@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Model;
 
 namespace CoreEngine.Typed;
@@ -48,6 +49,14 @@ internal static class TypedSubmitter
         try
         {
             gate.Serialize(command, buffer);
+            if (ChargeMemory(group, gate, buffer.WrittenCount) is { Code: RefusalCode.MemoryFull } full
+                && gate.MayGrow?.Invoke(command) == true)
+            {
+                call.Error = $"{full.Statement}. Only commands that free memory pass: mark one with "
+                    + "[Command(FreesMemory = true)], or override FreesMemory in a StateMachine.";
+                return group.Runtime.Inbox.Refused(full);
+            }
+
             return Submit(group, buffer.WrittenSpan, call.Memory, by, token);
         }
         catch (CommandRefusedException refused)
@@ -58,6 +67,17 @@ internal static class TypedSubmitter
         {
             _buffer = buffer.Capacity <= Limits.EntryBytesMax ? buffer : null;
         }
+    }
+
+    /// <summary>Heaps differ between replicas, so only the proposer decides. Full peers have reported to it.</summary>
+    private static Refusal ChargeMemory(Group group, CommandGate gate, int bytes)
+    {
+        if (gate.HasAllocated)
+        {
+            (gate.HasAllocated, bytes) = (false, int.Max(bytes, HeapBudget.SampleBytes));
+        }
+
+        return group.Runtime.Applier.Store is null ? group.ChargeMemory(bytes) : default;
     }
 
     private static ValueTask<Receipt> Submit(

@@ -26,6 +26,9 @@ internal sealed class SnapshotCopies(EngineHost host)
     private const int ShrinkCheckMs = 60_000;
 
     private long _checksAtMs;
+
+    /// <summary>The live heap at the last check. Once it has lost a quarter, the next check does not wait.</summary>
+    private long _checkedLiveBytes;
     private (long Heap, long Text) _quiet;
 
     private IEnumerable<GroupRuntime> Groups => MemoryWatch.GroupsOf(host).Where(HasTypedState);
@@ -85,14 +88,15 @@ internal sealed class SnapshotCopies(EngineHost host)
             return;
         }
 
-        bool mayHaveShrunk = percent >= HeapBudget.FullPercent && HeapBudget.NowMs >= _checksAtMs;
+        bool mayHaveShrunk = percent >= HeapBudget.FullPercent
+            && (HeapBudget.NowMs >= _checksAtMs || live < _checkedLiveBytes / 4 * 3);
         foreach (GroupRuntime group in Groups.Where(TakesSnapshots))
         {
             StateSize size = group.Snapshots.Size;
             long tolerated = percent < NearlyFullPercent ? size.Bytes : size.Bytes / 4;
             if (size.GrowthIn(live) > (mayHaveShrunk ? 0 : long.Max(UnmeasuredBytesMin, tolerated)))
             {
-                _checksAtMs = HeapBudget.NowMs + ShrinkCheckMs;
+                (_checksAtMs, _checkedLiveBytes) = (HeapBudget.NowMs + ShrinkCheckMs, live);
                 group.Snapshots.Request(null);
             }
         }

@@ -59,7 +59,7 @@ public sealed class AlarmTests
         await using var second = new HostCluster(3, static it => it.AddGroup<Theatre>("theatre"));
         (second.Settings["Cluster"], second.Settings["RestoreFrom"]) = (first.Settings["Cluster"], path);
         await second.StartAllAsync();
-        await UntilAsync(async () => (await second.Group<Theatre>(2).HeldAsync()).Value is []);
+        await UntilAsync(async () => (await second.Group<Theatre>(2).HeldAsync()).ValueOrDefault() is []);
         var (_, expired) = await second.Group<Theatre>(3).ExpiredAsync();
         Assert.InRange((expired![0].Ran - expired[0].Due).TotalSeconds, 2, 10);
         Assert.InRange((expired[1].Ran - expired[1].Due).TotalMilliseconds, 0, 20);

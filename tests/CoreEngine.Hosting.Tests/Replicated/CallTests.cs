@@ -112,7 +112,8 @@ public sealed class CallTests
         Assert.Equal((true, false, false), (Proves(7, held.Reply), Proves(8, held.Reply), Proves(7, default)));
         Assert.True((await theatre.Group.SnapshotAsync()).IsTaken);
         await cluster.StopAsync(1);
-        await UntilAsync(async () => (await theatre.ExpiredAsync()).Value is [var only] && only.Ran >= held.Reply);
+        await UntilAsync(async () =>
+            (await theatre.ExpiredAsync()).ValueOrDefault() is [var only] && only.Ran >= held.Reply);
     }
 
     [SimulatedFact]

@@ -84,7 +84,8 @@ public sealed class ProofTests
         for (uint joiner = 5; joiner <= 7; joiner++)
         {
             await Task.WhenAll(members.Select(id => cluster.RetryAsync(
-                () => cluster[id].SnapshotAsync(), result => result.Index >= first.Coordinate.Index)));
+                () => cluster[id].SnapshotAsync(),
+                result => result.IsTaken && result.Index >= first.Coordinate.Index)));
             await cluster.StartAsync(joiner);
             members = [1, .. members[2..], joiner];
             await (isByzantine

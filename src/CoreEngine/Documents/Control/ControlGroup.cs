@@ -43,7 +43,7 @@ internal sealed class ControlGroup(Group group)
             int actor = machine.State.Actors.LiveOf(Group.Runtime.EngineOptions.Replica);
             if (actor != _saved.Actor && machine.State.Index != machine.RestoredIndex)
             {
-                _saved = (actor, Group.SnapshotAsync().AsTask());
+                _saved = (actor, (Task)Group.SnapshotAsync().AsTask());
             }
 
             return _saved.Snapshot;

@@ -164,7 +164,7 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     /// <summary>A refused query loses the frame, as the network might.</summary>
     private async Task OffloadAsync(FrameHeader header, ReadOnlyMemory<byte> body)
     {
-        Task handling = new Group(document.Log).QueryAsync(
+        var handling = (Task)new Group(document.Log).QueryAsync(
             (DocumentMachine _, ReadOnlyMemory<byte> bytes) =>
             {
                 document.Deliver(header, bytes.Span);

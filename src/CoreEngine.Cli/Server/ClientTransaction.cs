@@ -213,7 +213,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
                 Read.Linearizable);
             if (read.IsGranted && read.Value.NeedsTick)
             {
-                await ExpiryTicker.TickAsync(group);
+                _ = await ExpiryTicker.TickAsync(group);
             }
             else if (read.IsGranted && read.Value.NeedsPermit)
             {

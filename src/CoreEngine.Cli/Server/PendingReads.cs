@@ -122,7 +122,7 @@ internal sealed class PendingReads(ServerState server, CallBatch calls, Connecti
             _mayTick = false;
             if (!result.Value)
             {
-                await ExpiryTicker.TickAsync(server.Group);
+                _ = await ExpiryTicker.TickAsync(server.Group);
                 continue;
             }
 

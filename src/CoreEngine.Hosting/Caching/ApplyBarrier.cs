@@ -24,6 +24,6 @@ internal sealed class ApplyBarrier
     }
 
     /// <summary>Gives up on a member that does not answer in time.</summary>
-    internal Task WaitAsync() =>
-        Task.WhenAll(_group.Members.Members.Select(it => _engine.Calls.CallAsync(it.Replica, _call, default, WaitMax)));
+    internal Task WaitAsync() => (Task)Task.WhenAll(
+        _group.Members.Members.Select(it => _engine.Calls.CallAsync(it.Replica, _call, default, WaitMax)));
 }

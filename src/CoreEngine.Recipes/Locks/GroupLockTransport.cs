@@ -70,7 +70,7 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
     /// <exception cref="ArgumentException">Thrown at once if the group has another state machine.</exception>
     internal Task ExpireSessionsAsync(Func<TimeSpan> clock, CancellationToken stop)
     {
-        Task finding = FindTableAsync(CancellationToken.None);
+        Task<Refusal> finding = FindTableAsync(CancellationToken.None);
         return RunAsync();
 
         async Task RunAsync()

@@ -268,7 +268,7 @@ internal sealed class Coordinator
         if (_locked.Count > 0)
         {
             _call = _client.NewCall(CancellationToken.None);
-            await AbortAsync(Refusals.Of(StoreStatus.Aborted)).ConfigureAwait(false);
+            _ = await AbortAsync(Refusals.Of(StoreStatus.Aborted)).ConfigureAwait(false);
         }
     }
 

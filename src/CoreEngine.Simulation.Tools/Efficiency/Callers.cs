@@ -79,8 +79,8 @@ internal sealed class Callers(RealCluster cluster)
         replica,
         bytes,
         cluster.Conditions.Kind == Replicated.Document
-            ? cluster.ChangeAsync(replica, bytes, $"caller {register}")
-            : cluster.WriteAsync(replica, bytes));
+            ? (Task)cluster.ChangeAsync(replica, bytes, $"caller {register}")
+            : (Task)cluster.WriteAsync(replica, bytes));
 
     /// <summary>Runs until the condition holds. Returns false if the time is over first.</summary>
     internal bool TryRunUntil(Func<bool> condition, long withinNs)
@@ -129,7 +129,7 @@ internal sealed class Callers(RealCluster cluster)
             {
                 uint at = _load.At != 0 ? _load.At : cluster.Ids[i % cluster.Ids.Length];
                 at = cluster.IsRunning(at) ? at : cluster.Running.First();
-                caller.Call = _load.IsRead ? Add(at, 0, cluster.ReadAsync(at)) : Write(at, _load.Bytes, i);
+                caller.Call = _load.IsRead ? Add(at, 0, (Task)cluster.ReadAsync(at)) : Write(at, _load.Bytes, i);
             }
 
             next = long.Min(next, caller.Call is null ? caller.DueNs : long.MaxValue);

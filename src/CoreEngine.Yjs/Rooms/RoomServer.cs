@@ -309,7 +309,7 @@ internal sealed class RoomServer : IDisposable
         if (int.Min(1 + peers, members) is > 1 and int replicas)
         {
             // Rooms work offline, so the local state is served if the peers take longer.
-            Task reached = document.WaitAsync(DocumentRead.Quorum(replicas), token).AsTask();
+            var reached = (Task)document.WaitAsync(DocumentRead.Quorum(replicas), token).AsTask();
             await reached.WaitAsync(Options.Timeouts.CatchUp, Ambient.Time, token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

@@ -30,7 +30,7 @@ internal sealed class FetchedDocuments(StoredItems stored, WantedDocument[] want
     public async ValueTask DisposeAsync()
     {
         // A peer that misses this releases the document later by itself.
-        await Task.WhenAll(_held.SelectMany(it => it.Holders.Append(Self).Select(replica =>
+        _ = await Task.WhenAll(_held.SelectMany(it => it.Holders.Append(Self).Select(replica =>
             stored.CallAsync(replica, new(StoredAction.Release, null, _ticket, it.Id), CancellationToken.None))))
             .ConfigureAwait(false);
         (_held, _open) = ([], []);

@@ -189,7 +189,7 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
         return read(table);
     }
 
-    private async Task ScanAsync(Task finding, Func<TimeSpan> clock, CancellationToken stop)
+    private async Task ScanAsync(Task<Refusal> finding, Func<TimeSpan> clock, CancellationToken stop)
     {
         var tracker = new ExpiryTracker();
         while (!group.Stopped.IsCompleted)

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Threading.Tasks;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Recipes.Tests.Sharding;

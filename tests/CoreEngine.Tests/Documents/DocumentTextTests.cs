@@ -238,7 +238,7 @@ public sealed class DocumentTextTests : IDisposable
         LocalResult result = how == "removal"
             ? local.Commit(new DocumentChange().Remove(local.Map("pages"), "note"))
             : atClient.Flush();
-        Assert.Contains("Refusal = None,", result.ToString(), StringComparison.Ordinal);
+        Assert.Equal(default, result.Refusal);
         _ = await atReplica.FlushAsync(1, Token);
         DocumentReceipt last = await documents[0].ImportAsync(local.ExportPending(), 2, cancellationToken: Token);
 

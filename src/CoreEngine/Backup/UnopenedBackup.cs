@@ -4,7 +4,6 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Backup;

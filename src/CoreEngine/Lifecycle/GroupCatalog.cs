@@ -5,7 +5,6 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Maintenance;
-using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Recovery;

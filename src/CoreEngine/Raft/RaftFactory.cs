@@ -72,7 +72,7 @@ internal sealed class RaftFactory : IProtocolFactory
             InitialMembers = InitialMembersOf(recovered, descriptor, loop.Shard.Options.FeatureLevel),
             Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
                 ? point.Backup | 1
-                : recovered.Restored?.Backup ?? 0,
+                : recovered.Backup,
             MayBeCopy = loop.Peers.AreRemote && recovered.First is not null && !stop.IsValid,
             Paths = loop.Shard.Paths,
             OwnProgress = loop.Service<NodeLiveness>().OwnProgress,

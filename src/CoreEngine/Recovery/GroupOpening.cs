@@ -101,7 +101,7 @@ internal static class GroupOpening
 
         if (step == OpeningStep.Marked)
         {
-            wanted = wanted with { Backup = recovered.Restored?.Backup ?? 0 };
+            wanted = wanted with { Backup = recovered.Backup };
             bool isDescribed = recovered.Descriptor is not null || loop.Shard.Log.TryAppend(wanted.ToRecord(group));
             step = isDescribed ? OpeningStep.Staged : step;
         }

@@ -35,6 +35,9 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     /// only descriptor, and names no members.</summary>
     internal GroupDescriptor? Restored { get; private set; }
 
+    /// <inheritdoc cref="GroupDescriptor.Backup"/>
+    internal ulong Backup => Restored?.Backup ?? 0;
+
     /// <summary>The first configuration; null until the group has been bootstrapped here.</summary>
     internal Configuration? First { get; set; }
     /// <summary>The newest snapshot; null when there is none.</summary>

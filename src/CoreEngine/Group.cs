@@ -405,12 +405,6 @@ public sealed partial class Group
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
         GroupCheckpoints.ProveAsync(_runtime, coordinate, isPrivate: true, mustHaveRun: false, cancellationToken);
 
-    /// <inheritdoc cref="GetOutcomeProofAsync"/>
-    [Obsolete("Every proof is private. Call GetOutcomeProofAsync, which does the same.")]
-    public ValueTask<ProofResult> GetPrivateProofAsync(
-        LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        GetOutcomeProofAsync(coordinate, cancellationToken);
-
     /// <summary>Returns a signed part of the log for an auditor: a command, and up to 8 KiB and one more of the
     /// commands next to it. It has no outcomes, so check it with <see cref="CommitProof.TryVerifyInclusion"/>.
     /// </summary>

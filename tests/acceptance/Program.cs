@@ -33,16 +33,16 @@ api.MapPut("/orders/{id}", async (string id, OrderRequest order, IGroup<Orders> 
     Reply(await orders.PlaceAsync(id, order.Item, order.Quantity, KeyOf(id))));
 api.MapGet("/orders", async (IGroup<Orders> orders) =>
 {
-    var (read, all) = await orders.AllAsync();
-    return read.IsGranted ? Results.Ok(all) : Unavailable(read.Refusal.Statement);
+    var all = await orders.AllAsync();
+    return all.IsGranted ? Results.Ok(all.Value) : Unavailable(all.Point.Refusal.Statement);
 });
 
 api.MapPut("/sales/{id}", async (string id, Sale sale, IGroup<Sales> sales) =>
     Reply(await sales.ProposeAsync(sale with { Id = id }, KeyOf(id))));
 api.MapGet("/sales", async (IGroup<Sales> sales) =>
 {
-    var (read, all) = await sales.QueryAsync(machine => machine.All(), Read.Linearizable);
-    return read.IsGranted ? Results.Ok(all) : Unavailable(read.Refusal.Statement);
+    var all = await sales.QueryAsync(machine => machine.All(), Read.Linearizable);
+    return all.IsGranted ? Results.Ok(all.Value) : Unavailable(all.Point.Refusal.Statement);
 });
 
 api.MapPut("/accounts", Bank.OpenAsync);

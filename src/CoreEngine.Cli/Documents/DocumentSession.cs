@@ -101,7 +101,16 @@ internal sealed class DocumentSession
             return default;
         }
 
-        return ExecuteReadAsync(code, reader, document, output);
+        return code == CommandCode.DocumentCopies
+            ? WaitForCopiesAsync(document, output)
+            : ExecuteReadAsync(code, reader, document, output);
+    }
+
+    private async ValueTask WaitForCopiesAsync(Document document, RespWriter output)
+    {
+        // An empty change stands for all that this replica has, whichever connection wrote it.
+        DocumentReceipt all = await document.CommitAsync(_change.Clear(), copies: 1);
+        Answer(output, new Pending(default, CommandCode.DocumentCopies, 0), await document.WaitForCopiesAsync(all));
     }
 
     private async ValueTask ExecuteReadAsync(CommandCode code, RespReader reader, Document document, RespWriter output)
@@ -145,11 +154,6 @@ internal sealed class DocumentSession
                 break;
             case CommandCode.DocumentKeys:
                 Answer(output, await document.KeysAsync(), DocumentReplies.Write);
-                break;
-            case CommandCode.DocumentCopies:
-                // An empty change stands for all that this replica has, whichever connection wrote it.
-                DocumentReceipt all = await document.CommitAsync(_change.Clear(), copies: 1);
-                Answer(output, new Pending(default, code, 0), await document.WaitForCopiesAsync(all));
                 break;
             default:
                 Invariant.Holds(code == CommandCode.DocumentWait);

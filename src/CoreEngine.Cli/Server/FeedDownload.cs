@@ -106,7 +106,7 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
     }
 
     /// <summary>An error does not go through the pipe, because the client must first get the lines before it.</summary>
-    private async Task<string?> ProduceAsync(IAsyncEnumerable<FeedItem> feed, PipeWriter pipe, CancellationToken stop)
+    private async Task<string?> ProduceAsync(FeedEnumerable feed, PipeWriter pipe, CancellationToken stop)
     {
         try
         {

@@ -6,13 +6,13 @@ sealed class Shipper(IGroup<Orders> orders, ILogger<Shipper> logger) : ILeaderSe
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            var (_, waiting) = await orders.UnshippedAsync(stopping);
-            if (waiting is { Count: > 0 } && !stopping.IsCancellationRequested)
+            var unshipped = await orders.UnshippedAsync(stopping);
+            if (unshipped is { IsGranted: true, Value: { Count: > 0 } waiting } && !stopping.IsCancellationRequested)
             {
                 // A real carrier would get the fencing token, to turn away a deposed leader, and the order numbers,
                 // to ignore repeats: if the command below does not commit, these orders come up again.
                 logger.LogInformation("Shipping {Count} orders, token {Token}", waiting.Count, leadership.FencingToken);
-                await orders.ShipAsync([.. waiting.Select(order => order.Number)], stopping);
+                _ = await orders.ShipAsync([.. waiting.Select(order => order.Number)], stopping);
             }
         }
     }

@@ -23,8 +23,7 @@ static class Chat
             "summary",
             async token =>
             {
-                var (read, posts) = await board.QueryAsync(machine => machine.State, default, token);
-                if (!read.IsGranted) throw new IOException(read.Refusal.Statement);
+                var posts = (await board.QueryAsync(machine => machine.State, default, token)).Value;
                 return $"Latest post: {posts!.FirstOrDefault()?.Text ?? "none"} (at {DateTime.Now:HH:mm:ss.fff})";
             },
             tags: ["board"]));

@@ -2,7 +2,6 @@
 // Method: whole engines in virtual time, whose wall clocks share an error.
 using System;
 using System.Threading.Tasks;
-using CoreEngine.IO;
 using CoreEngine.Simulation.Engines;
 using CoreEngine.Tests.Checkpoints;
 using CoreEngine.Tests.HotStuff;

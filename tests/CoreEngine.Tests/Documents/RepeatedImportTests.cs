@@ -1,7 +1,6 @@
 // Goal: a client's change is not applied again after its acknowledgement. Method: a replica that returns with a
 // backlog, in virtual time.
 using System.Threading.Tasks;
-using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
 using Xunit;

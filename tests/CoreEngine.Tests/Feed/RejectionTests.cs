@@ -10,7 +10,6 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Tests.HotStuff;
 using CoreEngine.Tests.Support;
-using CoreEngine.Typed;
 using Microsoft.Data.Sqlite;
 using Xunit;
 

@@ -37,7 +37,7 @@ public sealed class RespServerTests
             ("CLIENT SETNAME me", "+OK"), ("CLIENT SETINFO LIB-NAME x", "+OK"), ("CLIENT GETNAME", "me"),
             ("CONFIG GET save", "[save ]"), ("CONFIG GET append*", "[appendonly yes appendfsync always]"),
             ("CONFIG GET nothing", "[]"),
-            ("COMMAND COUNT", ":71"), ("COMMAND DOCS", "[]"),
+            ("COMMAND COUNT", ":72"), ("COMMAND DOCS", "[]"),
             ("HELLO 4", "-NOPROTO unsupported protocol version: this server speaks RESP2 and RESP3"),
         ];
         foreach ((string command, string reply) in script)

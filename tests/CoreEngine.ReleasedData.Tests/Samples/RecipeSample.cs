@@ -61,7 +61,7 @@ internal sealed class RecipeSample : ISample
         await using (store)
         {
             await CheckOutboxAsync(replica, till);
-            await CheckLocksAsync(replica, lockGroup);
+            await (replica.IsRestored ? CheckHoldersAsync(replica, lockGroup) : CheckLocksAsync(replica, lockGroup));
             RangeMap map = (await store.GetMapAsync()).Map;
 
             // Restoring a backup of format 2 raises the version by the wall clock.
@@ -135,14 +135,32 @@ internal sealed class RecipeSample : ISample
         Expect(null, await locks.CreateSemaphore("slots", 2).TryAcquireAsync());
         for (int half = 0; half < 2; half++)
         {
-            string text = await File.ReadAllTextAsync(replica.PathOf($"token-{half}"));
-            long token = long.Parse(text, CultureInfo.InvariantCulture);
+            long token = await ReadTokenAsync(replica, half);
             Console.WriteLine($"lock {half}, token {token}: {await locks.VerifyAsync($"held {half}", token)}");
             Expect(null, await locks.CreateLock($"held {half}").TryAcquireAsync());
             await using LockHandle? free = await locks.CreateLock($"released {half}").TryAcquireAsync();
             Expect(true, free?.FencingToken > token);
         }
     }
+
+    /// <summary>A restored group serves no locks for a lease, which is an hour here. It still lists its holders.
+    /// </summary>
+    private static async Task CheckHoldersAsync(Replica replica, Group group)
+    {
+        await using var locks = new LockProvider(group, LongLease);
+        IReadOnlyList<LockRequest> requests = await locks.ListAsync();
+        Expect("held 0, held 1, slots, slots", string.Join(", ", requests.Select(static it => it.Name)));
+        Expect(true, requests.All(static it => it.IsHeld));
+        for (int half = 0; half < 2; half++)
+        {
+            long token = await ReadTokenAsync(replica, half);
+            LockRefusal refusal = requests[half].FencingToken == token ? LockRefusal.None : LockRefusal.StaleToken;
+            Console.WriteLine($"lock {half}, token {token}: {refusal}");
+        }
+    }
+
+    private static async Task<long> ReadTokenAsync(Replica replica, int half) =>
+        long.Parse(await File.ReadAllTextAsync(replica.PathOf($"token-{half}")), CultureInfo.InvariantCulture);
 
     private static async Task WriteStoreAsync(ShardedStore store, int half)
     {

@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol.Crdt;
@@ -229,7 +230,8 @@ public sealed class Document
     /// <see cref="DocumentOptions.Copies"/> says.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The receipt, which is successful if the change has the copies. It is LocalOnly after
-    /// <see cref="EngineOptions.ProposalTimeout"/>, and the call can then be repeated.</returns>
+    /// <see cref="EngineOptions.ProposalTimeout"/>, and the call can then be repeated. It is Unknown, with Closing or
+    /// GroupFaulted, once the document is closed or has stopped.</returns>
     /// <exception cref="ArgumentException">The receipt is another document's, or the number of copies is out of range.
     /// </exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -243,7 +245,7 @@ public sealed class Document
         }
 
         return receipt.Token.Document == Number && receipt.BootId == _log.Runtime.Context.BootId
-            ? CopyAsync(receipt, required, CopyWait.Patient, cancellationToken)
+            ? AwaitCopiesAsync(receipt, required, cancellationToken)
             : throw new ArgumentException(
                 $"The receipt is not of this replica's {Identity}, or of an earlier opening. To wait for the copies "
                 + "of all that this replica has, commit an empty DocumentChange.",
@@ -302,7 +304,7 @@ public sealed class Document
 
     /// <summary>Reads what a <see cref="LocalDocument"/> lacks, as a delta for <see cref="LocalDocument.Import"/>.
     /// </summary>
-    /// <remarks>The delta confirms the client's imported changes, so the call waits until they have the copies that
+    /// <remarks>The delta confirms all imported changes in it, so the call waits until they have the copies that
     /// <see cref="DocumentOptions.Copies"/> asks for. Without them it is refused with NoQuorum.</remarks>
     /// <param name="version">From <see cref="LocalDocument.Version"/>, or empty for the whole document. It is refused
     /// with DeltaInvalid or DeltaForeign if it is corrupt or belongs to another document.</param>
@@ -433,6 +435,33 @@ public sealed class Document
         {
             _ = KindOf(type);
         }
+    }
+
+    /// <summary>Callers repeat this while it returns LocalOnly, so that must be neither final nor immediate.</summary>
+    private async ValueTask<DocumentReceipt> AwaitCopiesAsync(
+        DocumentReceipt stored, int copies, CancellationToken token)
+    {
+        if (StopCode() == RefusalCode.None)
+        {
+            stored = await CopyAsync(stored, copies, CopyWait.Patient, token).ConfigureAwait(false);
+            if (stored.Outcome != Outcome.LocalOnly)
+            {
+                return stored;
+            }
+
+            // A wait can fail at once, as when too many are queued.
+            await Ambient.Delay(_replication.Loop.Shard.Options.Heartbeat, token).ConfigureAwait(false);
+        }
+
+        // Refused would promise that the change has no effect.
+        return StopCode() is not RefusalCode.None and var code
+            ? stored with { Outcome = Outcome.Unknown, Refusal = new Refusal(code) }
+            : stored;
+
+        // The handle of a deleted document can still wait, for the copies of the deletion too.
+        RefusalCode StopCode() => Ended.Code == RefusalCode.Closing || _log.Runtime.IsClosing ? RefusalCode.Closing
+            : Fault is null ? RefusalCode.None
+            : RefusalCode.GroupFaulted;
     }
 
     private Refusal Admit(DocumentChange change) =>

@@ -122,11 +122,12 @@ public sealed class DocumentCatalog
 
     /// <summary>Deletes a document on all replicas, with every change that was made to it concurrently.</summary>
     /// <remarks>Its handles then refuse calls with <see cref="RefusalCode.DocumentDeleted"/>. Opening the name at a
-    /// replica that has seen the deletion creates a new, empty document.</remarks>
+    /// replica that has seen the deletion creates a new, empty document. Unless one copy is enough, this replica first
+    /// catches up with a majority. If it cannot, and has no such document, the call is refused with NoQuorum.</remarks>
     /// <param name="name">The document's name.</param>
     /// <param name="copies">How many replicas must have the deletion on disk; by default a majority.</param>
     /// <param name="cancellationToken">Cancels the wait. The deletion may still take effect.</param>
-    /// <returns>A receipt whose result is 1, or 0 if this replica has no such document.</returns>
+    /// <returns>A receipt whose result is 1, or 0 if there is no such document.</returns>
     /// <exception cref="ArgumentException">The name is invalid, or the number of copies is out of range.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
     public async ValueTask<DocumentReceipt> DeleteAsync(

@@ -106,14 +106,24 @@ internal static class NamedDocuments
         select pair.Key;
 
     /// <summary>If there is nothing to delete, an empty change still gives the caller a token and its copies.</summary>
-    internal static ValueTask<DocumentReceipt> DeleteAsync(
+    internal static async ValueTask<DocumentReceipt> DeleteAsync(
         Document partition, string name, byte[] key, int? copies, CancellationToken cancellationToken)
     {
+        // The document may have been created, or created again, without this replica.
+        WaitResult caughtUp = partition.Resolve(copies) > 1
+            ? await partition.Replication.Waits.CatchUpAsync(cancellationToken).ConfigureAwait(false)
+            : default;
         ulong generation = DirectoryOf(partition).Find(name)?.Generation ?? 0;
-        DocumentChange change = DocumentDirectory.Exists(generation)
-            ? DocumentDirectory.Raise(key, generation + 1)
-            : new DocumentChange();
-        return partition.CommitAsync(change, copies, cancellationToken);
+        bool exists = DocumentDirectory.Exists(generation);
+
+        // A replica that is cut off can delete the document that it has, but cannot know that there is none.
+        if (caughtUp.Refusal.Code != RefusalCode.None && !(exists && caughtUp.Refusal.Code == RefusalCode.NoQuorum))
+        {
+            return new DocumentReceipt { Outcome = Outcome.Refused, Refusal = caughtUp.Refusal };
+        }
+
+        DocumentChange change = exists ? DocumentDirectory.Raise(key, generation + 1) : new DocumentChange();
+        return await partition.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
     }
 
     private static DocumentDirectory DirectoryOf(Document partition) => partition.Replication.Machine.Directory!;

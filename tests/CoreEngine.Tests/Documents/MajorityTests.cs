@@ -88,24 +88,106 @@ public sealed class MajorityTests
             () => cluster.Engine(1).OpenDocumentAsync("other", new() { Number = 10, Copies = 0 }).AsTask());
     }
 
-    [SimulatedFact]
-    public async Task An_export_does_not_confirm_an_import_that_only_one_replica_has()
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_export_does_not_confirm_an_import_that_only_one_replica_has(bool isNamed)
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
-        Document carts = (await OpenAsync(cluster, 3, default))[0];
-        var client = new LocalDocument("carts");
+        Document carts = await OpenCartsAsync(cluster, isNamed);
+        _ = (await carts.Set("cart").AddAsync("pear")).EnsureSuccess();
+        var client = LocalDocument.Load((await carts.ExportAsync(default)).Value);
+        byte[] earlier = client.Version();
         _ = client.Commit(new DocumentChange().Add(client.Set("cart"), "tea")).EnsureSuccess();
         CutOff(cluster, isSilent: false);
         Assert.Equal(Outcome.LocalOnly, (await carts.ImportAsync(client.ExportPending())).Outcome);
         Assert.Equal(Outcome.LocalOnly, (await carts.ImportAsync(client.ExportPending())).Outcome);
         Assert.Equal(RefusalCode.NoQuorum, (await carts.ExportAsync(client.Version())).Refusal.Code);
-        var reader = LocalDocument.Load((await carts.ExportAsync(default)).Value);
-        Assert.Equal(["tea"], reader.View.Read(reader.Set("cart")));
+
+        // The client could import each of these too, directly or through another client.
+        Assert.Equal(RefusalCode.NoQuorum, (await carts.ExportAsync(default)).Refusal.Code);
+        Assert.Equal(RefusalCode.NoQuorum, (await carts.ExportAsync(earlier)).Refusal.Code);
 
         Heal(cluster);
         await UntilAsync(async () => (await carts.ExportAsync(client.Version())) is { IsGranted: true } reply
             && client.Import(reply.Value).Refusal == default);
         Assert.Equal(0, client.PendingChanges);
+    }
+
+    [SimulatedFact]
+    public async Task A_cut_off_replica_exports_its_own_writes_and_the_imports_that_have_their_copies()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document carts = await OpenCartsAsync(cluster, isNamed: false);
+        var client = new LocalDocument("carts");
+        _ = client.Commit(new DocumentChange().Add(client.Set("cart"), "tea")).EnsureSuccess();
+        _ = (await carts.ImportAsync(client.ExportPending())).EnsureSuccess();
+        CutOff(cluster, isSilent: false);
+        Assert.Equal(Outcome.LocalOnly, (await carts.Set("cart").AddAsync("pear")).Outcome);
+        var reader = LocalDocument.Load((await carts.ExportAsync(default)).Value);
+        Assert.Equal(["pear", "tea"], reader.View.Read(reader.Set("cart")));
+    }
+
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_lagging_replica_deletes_a_document_that_it_has_not_seen_or_refuses(bool isCreatedAgain)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        await Task.WhenAll(cluster.Running.Select(id => cluster.Engine(id).Documents.ListAsync().AsTask()));
+        (DocumentCatalog lagging, DocumentCatalog other) = (cluster.Engine(1).Documents, cluster.Engine(2).Documents);
+        if (isCreatedAgain)
+        {
+            _ = (await (await other.OpenAsync("cart")).Set("items").AddAsync("tea", copies: 3)).EnsureSuccess();
+        }
+
+        CutOff(cluster, isSilent: false);
+        _ = (await other.DeleteAsync("cart")).EnsureSuccess();
+        _ = (await (await other.OpenAsync("cart")).Set("items").AddAsync("pear")).EnsureSuccess();
+        await Ambient.Delay(Moment);
+        DocumentReceipt receipt = await WithinAsync(Moment, lagging.DeleteAsync(isCreatedAgain ? "unused" : "cart"));
+        Assert.Equal((Outcome.Refused, RefusalCode.NoQuorum), (receipt.Outcome, receipt.Refusal.Code));
+
+        await cluster.StopAsync(1);
+        Heal(cluster);
+        await cluster.StartAsync(1);
+        lagging = cluster.Engine(1).Documents;
+        Assert.Equal(1, (await lagging.DeleteAsync("cart", copies: 3)).EnsureSuccess().Result);
+        Assert.True(await other.IsDeletedAsync("cart"));
+        Assert.Equal(0, (await lagging.DeleteAsync("cart")).EnsureSuccess().Result);
+    }
+
+    [SimulatedTheory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task A_wait_for_copies_ends_when_the_document_closes(bool isNamed, bool stopsEngine)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document carts = await OpenCartsAsync(cluster, isNamed);
+        CutOff(cluster, isSilent: false);
+        DocumentReceipt alone = await carts.Counter("n").AddAsync(5);
+        Assert.Equal(Outcome.LocalOnly, alone.Outcome);
+        ValueTask<DocumentReceipt> waiting = carts.WaitForCopiesAsync(alone);
+        await (stopsEngine ? cluster.StopAsync(1) : carts.CloseAsync());
+
+        DocumentReceipt[] receipts = [await WithinAsync(Moment / 5, carts.WaitForCopiesAsync(alone)), await waiting];
+        Assert.All(receipts, static it => Assert.Equal(
+            (Outcome.Unknown, RefusalCode.Closing, 1, 5L), (it.Outcome, it.Refusal.Code, it.Copies, it.Result)));
+        Assert.Contains("Closing", receipts[0].ToString(), StringComparison.Ordinal);
+    }
+
+    [SimulatedFact]
+    public async Task The_handle_of_a_deleted_document_waits_for_the_copies_of_the_deletion()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
+        Document carts = await OpenCartsAsync(cluster, isNamed: true);
+        CutOff(cluster, isSilent: false);
+        DocumentReceipt alone = await cluster.Engine(1).Documents.DeleteAsync("carts");
+        Assert.Equal(Outcome.LocalOnly, alone.Outcome);
+        Heal(cluster);
+        await UntilAsync(async () => (await carts.WaitForCopiesAsync(alone)).Outcome == Outcome.Acknowledged);
     }
 
     [SimulatedTheory]
@@ -253,6 +335,11 @@ public sealed class MajorityTests
             () => catalog.DeleteAsync("named"),
         ];
     }
+
+    /// <summary>Opens a document at all three replicas, and returns that of replica 1.</summary>
+    private static async Task<Document> OpenCartsAsync(Cluster cluster, bool isNamed) => (await (isNamed
+        ? Task.WhenAll(cluster.Replicas.Select(id => cluster.Engine(id).Documents.OpenAsync("carts").AsTask()))
+        : OpenAsync(cluster, 3, default)))[0];
 
     private static VirtualNetwork.Machine MachineOf(Cluster cluster, uint replica) =>
         VirtualEnvironment.Current.Network.MachineAt(cluster.Address(replica));

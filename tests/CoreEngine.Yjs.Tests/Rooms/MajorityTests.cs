@@ -46,6 +46,22 @@ public sealed class MajorityTests
     }
 
     [Fact]
+    public async Task A_replica_that_missed_a_rooms_creation_deletes_it()
+    {
+        await using Site site = await Site.StartAsync();
+        await Task.WhenAll(site.Replicas.Select(id => site.Engine(id).Documents.ListAsync().AsTask()));
+        await site.StopAsync(3);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("old"));
+        Client author = await site.JoinAsync(1);
+        await site.StartAsync(3);
+        DocumentReceipt receipt = default;
+        await UntilAsync(async () => (receipt = await site.Engine(3).Documents.DeleteAsync("yjs/room")).Outcome
+            != Model.Outcome.Refused);
+        Assert.Equal(1, receipt.Result);
+        Assert.Equal(4404, await author.ClosedAsync());
+    }
+
+    [Fact]
     public async Task A_second_request_before_the_confirmation_is_refused()
     {
         await using Site site = await Site.StartAsync(2);

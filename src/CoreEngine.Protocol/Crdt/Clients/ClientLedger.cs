@@ -63,27 +63,19 @@ internal static class ClientLedger
         return id => StatusOf(id, last[id.Writer], forgotten);
     }
 
-    /// <summary>The events that a delta would newly show a client as the imports of its pending changes.</summary>
-    /// <param name="seen">What the client has of this history.</param>
-    internal static VersionVector ConfirmationsFor(
-        DotStore store, int ledger, Dictionary<ulong, ulong> pending, VersionVector seen)
+    /// <summary>Raises a vector, if any, to the events that wrote the ledger's entries among some slots.</summary>
+    internal static void CoverEntries(DocumentState state, int root, List<int> slots, VersionVector? events)
     {
-        var events = new VersionVector();
-        Span<byte> element = stackalloc byte[sizeof(ulong)];
-        foreach (ulong writer in pending.Keys)
+        int ledger = Find(state.Store, root);
+        for (int i = 0; events is not null && ledger >= 0 && i < slots.Count; i++)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(element, writer);
-            for (int slot = ledger < 0 ? -1 : store.First(ledger, element); slot >= 0; slot = store.Next(slot))
+            // The control group has stored the events of actor 0, and every member has the stable ones.
+            ref readonly DotEntry entry = ref state.Store[slots[i]];
+            if (entry.Object == ledger && new Dot(entry.Dot) is { Actor: > 0 } dot && !state.Stable.Covers(dot.Value))
             {
-                // The control group has stored the events of actor 0.
-                if (new Dot(store[slot].Dot) is { Actor: > 0 } dot && !seen.Covers(dot.Value))
-                {
-                    events[dot.Actor] = ulong.Max(events[dot.Actor], dot.Sequence);
-                }
+                events[dot.Actor] = ulong.Max(events[dot.Actor], dot.Sequence);
             }
         }
-
-        return events;
     }
 
     /// <summary>Records a change, and forgets old sessions if it begins a new one.</summary>

@@ -69,6 +69,7 @@ internal sealed class StateDelta
     /// <param name="root">The document's row; -1 if it is empty.</param>
     /// <param name="succeeds">See <see cref="Succeeds"/>.</param>
     /// <param name="fits">Tests the memory for the buffer and one copy. If it fails, the delta is incomplete.</param>
+    /// <param name="imports">Receives the imports that the delta confirms and that may lack copies.</param>
     internal static void Write(
         ByteBuffer target,
         DocumentState state,
@@ -76,7 +77,8 @@ internal sealed class StateDelta
         ClientVersion since,
         ulong timestamp,
         ulong succeeds = 0,
-        Predicate<long>? fits = null)
+        Predicate<long>? fits = null,
+        VersionVector? imports = null)
     {
         int lostActor = LostActorOf(state, since.Vector, succeeds);
         if (lostActor == 0 && since.Vector.Includes(state.Vector))
@@ -98,6 +100,7 @@ internal sealed class StateDelta
             return;
         }
 
+        ClientLedger.CoverEntries(state, root, sent, imports);
         (succeeds == 0 ? since.Vector : new VersionVector { [0] = succeeds }).Write(target);
         state.Vector.Write(target);
         target.Varint(timestamp);

@@ -38,7 +38,7 @@ public readonly record struct DocumentReceipt
     public CommitCertificate Certificate { get; init; }
 
     /// <summary>Why the change was refused. With LocalOnly it is TooFewCopies. With Unknown it can be RightsExpired,
-    /// if the lease ended during the write.</summary>
+    /// if the lease ended during the write, or the reason why a wait for copies cannot continue.</summary>
     public Refusal Refusal { get; init; }
 
     /// <summary>A token for reads at any replica that must see this change. If there was nothing to write, it covers
@@ -86,6 +86,8 @@ public readonly record struct DocumentReceipt
             $"Committed at {Coordinate}, proven by voters {Certificate.Voters:b}, {Guarantee}"),
         Outcome.Refused => $"Refused ({Refusal})",
         Outcome.LocalOnly => $"LocalOnly ({Refusal})",
+        _ when Copies > 0 && Refusal.Code != RefusalCode.None =>
+            $"Unknown: applied on this replica, but not confirmed ({Refusal})",
         _ => "Unknown: not decided in time; it may or may not take effect",
     };
 

@@ -89,8 +89,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         return result;
     }
 
-    /// <summary>Waits until this replica has every acknowledged change. It succeeds without them if too few peers are
-    /// reachable or reply, and is refused with Behind if they reply but their changes do not arrive in time.</summary>
+    /// <summary>Waits until this replica has every acknowledged change. It is refused with NoQuorum if too few peers
+    /// are reachable or reply, and with Behind if they reply but their changes do not arrive in time.</summary>
     internal ValueTask<WaitResult> CatchUpAsync(CancellationToken cancellationToken)
     {
         var pooled = PooledWait.Rent();
@@ -114,11 +114,9 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         for (int i = 0; i < _waits.Count; i++)
         {
             Wait wait = _waits[i];
-            int age = AgeOf(wait);
-            bool isReached = age == 0 && IsReached(wait, nowNs);
-            if (isReached || age > 0 || nowNs >= wait.DeadlineNs)
+            if (VerdictOn(wait, nowNs) is { } verdict)
             {
-                End(wait, isReached ? default : new(age == 0 ? RefusalCode.Behind : RefusalCode.AnotherHistory));
+                End(wait, verdict);
             }
             else
             {
@@ -307,6 +305,25 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         return isEnough || isDue || isHopeless;
     }
 
+    /// <summary>How a wait for a state ends; null if it continues.</summary>
+    private Refusal? VerdictOn(Wait wait, long nowNs)
+    {
+        int age = AgeOf(wait);
+        if (age == 0 && IsReached(wait))
+        {
+            return default(Refusal);
+        }
+
+        if (wait.ReadersMin > 0 && !PromptReaders(wait, nowNs))
+        {
+            return new Refusal(RefusalCode.NoQuorum, (ulong)(nowNs - BeginningOf(wait)) / 1_000_000);
+        }
+
+        return age > 0 || nowNs >= wait.DeadlineNs
+            ? new Refusal(age == 0 ? RefusalCode.Behind : RefusalCode.AnotherHistory)
+            : null;
+    }
+
     /// <summary>Gets peers to answer a wait for catching up. Returns false if too few of them will.</summary>
     private bool PromptReaders(Wait wait, long nowNs)
     {
@@ -358,11 +375,10 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     /// <summary>Positive for a token of an earlier history. A later one waits: this replica may be outdated.</summary>
     private int AgeOf(Wait wait) => wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
 
-    private bool IsReached(Wait wait, long nowNs)
+    private bool IsReached(Wait wait)
     {
         VersionVector vector = machine.State.Vector;
-        return (wait.Missing <= 0 && wait.Token.IsCoveredBy(vector) && vector.Includes(wait.Wanted))
-            || (wait.ReadersMin > 0 && !PromptReaders(wait, nowNs));
+        return wait.Missing <= 0 && wait.Token.IsCoveredBy(vector) && vector.Includes(wait.Wanted);
     }
 
     /// <summary>Returns the mask of the replicas that have a wait's events, and updates their count.</summary>
@@ -418,7 +434,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         /// <summary>The replies that a quorum read still needs.</summary>
         internal int Missing { get; set; }
 
-        /// <summary>If not 0, the read goes on with the local state once fewer replicas are reachable.</summary>
+        /// <summary>If not 0, the wait is refused as soon as fewer replicas are reachable.</summary>
         internal int ReadersMin { get; set; }
 
         /// <summary>The first request sent after the wait began. Earlier replies do not count.</summary>

@@ -68,11 +68,9 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             (store, root, fits) =>
             {
                 DeltaSubject subject = Subject;
-                VersionVector seen = subject.SharesHistory(since.Subject) ? new(since.Vector) : new();
-                seen.Join(State.Stable);
-                confirmed = ClientLedger.ConfirmationsFor(store, ClientLedger.Find(store, root), since.Pending, seen);
+                ulong succeeds = subject.Succeeds(since.Subject);
                 ByteBuffer target = ClientDelta.Begin(subject, []);
-                StateDelta.Write(target, State, root, since, State.MaxTimestamp, subject.Succeeds(since.Subject), fits);
+                StateDelta.Write(target, State, root, since, State.MaxTimestamp, succeeds, fits, confirmed);
                 return target;
             },
             read,
@@ -88,6 +86,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     }
 
     /// <summary>A client stops sending a change that a delta confirms, so that is an acknowledgement too.</summary>
+    /// <remarks>It does not matter whose version was given: it may be empty or old, and clients pass deltas on.
+    /// </remarks>
     private async ValueTask<bool> HasCopiesAsync(VersionVector confirmed)
     {
         int copies = document.Resolve(null);
@@ -122,7 +122,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         WaitResult caughtUp = copies > 1 && delta.Changes.Count > 0
             ? await document.Replication.Waits.CatchUpAsync(cancellationToken).ConfigureAwait(false)
             : default;
-        if (caughtUp.Refusal.Code != RefusalCode.None)
+        if (caughtUp.Refusal.Code is not (RefusalCode.None or RefusalCode.NoQuorum))
         {
             return Refused(caughtUp.Refusal);
         }

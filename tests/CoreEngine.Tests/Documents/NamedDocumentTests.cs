@@ -231,7 +231,7 @@ public sealed class NamedDocumentTests
         await cluster.StartAsync(2);
         Document old = await Open(cluster, 2, "cart");
         int actor = (await old.StatusAsync()).Actor;
-        Assert.Equal(Outcome.Acknowledged, (await old.Counter("n").AddAsync(10)).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await old.Counter("n").AddAsync(10)).Outcome);
         await cluster.StartAsync(1);
         foreach (Document cart in new[] { await Open(cluster, 1, "cart"), old })
         {

@@ -8,7 +8,7 @@ using Medallion.Threading;
 namespace CoreEngine.Recipes.Locks;
 
 /// <summary>A held lock, or one slot of a semaphore. Dispose it to release. All members are thread-safe.</summary>
-/// <remarks>It is also released when neither it nor its <see cref="HandleLostToken"/> is reachable.</remarks>
+/// <remarks>One that is never disposed stays held until its provider stops or its lease is lost.</remarks>
 public sealed class LockHandle : IDistributedSynchronizationHandle
 {
     private readonly LockSession _session;
@@ -18,28 +18,8 @@ public sealed class LockHandle : IDistributedSynchronizationHandle
     private readonly CancellationTokenSource _lost = new();
     private int _isReleased;
 
-    internal LockHandle(LockSession session, ulong request, string name, long fencingToken)
-    {
+    internal LockHandle(LockSession session, ulong request, string name, long fencingToken) =>
         (_session, _request, Name, FencingToken) = (session, request, name, fencingToken);
-
-        // Whoever keeps only the token still relies on the lock, so the token must keep the handle alive.
-        _ = _lost.Token.UnsafeRegister(GC.KeepAlive, this);
-
-        // The collector does not follow a simulation's seed, so there an abandoned handle keeps its lock.
-        if (Ambient.IsSimulated)
-        {
-#pragma warning disable CA1816
-            GC.SuppressFinalize(this);
-#pragma warning restore CA1816
-        }
-    }
-
-    /// <summary>Releases an abandoned handle.</summary>
-    ~LockHandle()
-    {
-        Lose();
-        _ = LockThread.Run(ReleaseAsync);
-    }
 
     /// <summary>The name of the lock or semaphore.</summary>
     public string Name { get; }
@@ -79,19 +59,11 @@ public sealed class LockHandle : IDistributedSynchronizationHandle
     internal TimeSpan TimeToStop => _session.TimeToStop;
 
     /// <summary>Releases the lock, and blocks like <see cref="DisposeAsync"/>. It needs no pool thread.</summary>
-    public void Dispose()
-    {
-        GC.SuppressFinalize(this);
-        Ambient.Block(LockThread.Run(ReleaseAsync).Unwrap());
-    }
+    public void Dispose() => Ambient.Block(LockThread.Run(ReleaseAsync).Unwrap());
 
     /// <summary>Releases the lock. It completes when the release has committed or the lease is lost, and never throws.
     /// Further calls do nothing.</summary>
-    public ValueTask DisposeAsync()
-    {
-        GC.SuppressFinalize(this);
-        return new(ReleaseAsync());
-    }
+    public ValueTask DisposeAsync() => new(ReleaseAsync());
 
     internal void Lose() => _ = _lost.CancelAsync();
 

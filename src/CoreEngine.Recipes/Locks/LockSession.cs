@@ -32,8 +32,8 @@ internal sealed class LockSession
     private readonly Lock _gate = new();
     private readonly HolderLease _lease;
 
-    /// <summary>By request ID. The references are weak, so that an abandoned handle is finalized.</summary>
-    private readonly Dictionary<ulong, WeakReference<LockHandle>> _handles = [];
+    /// <summary>By request ID.</summary>
+    private readonly Dictionary<ulong, LockHandle> _handles = [];
     private int _requests;
     private TimeSpan _idleSince;
     private TimeSpan _renewAt;
@@ -213,7 +213,7 @@ internal sealed class LockSession
             }
 
             var handle = new LockHandle(this, command.Argument, command.Name, token);
-            _handles.Add(command.Argument, new(handle, trackResurrection: true));
+            _handles.Add(command.Argument, handle);
             return handle;
         }
     }
@@ -344,9 +344,9 @@ internal sealed class LockSession
 
     private void Lose(Func<ulong, bool> isLost)
     {
-        foreach ((ulong request, WeakReference<LockHandle> reference) in _handles)
+        foreach ((ulong request, LockHandle handle) in _handles)
         {
-            if (isLost(request) && reference.TryGetTarget(out LockHandle? handle))
+            if (isLost(request))
             {
                 handle.Lose();
             }

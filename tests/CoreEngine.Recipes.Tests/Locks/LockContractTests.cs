@@ -10,6 +10,7 @@ using Xunit;
 namespace CoreEngine.Recipes.Tests.Locks;
 
 /// <summary>What DistributedLock expects of every provider, through its interfaces.</summary>
+/// <remarks>Its own providers release a collected handle. That would admit a second holder, so ours does not.</remarks>
 public sealed class LockContractTests
 {
     private readonly FakeLockTransport _transport = new();
@@ -95,30 +96,28 @@ public sealed class LockContractTests
     }
 
     [Fact]
-    public async Task A_collected_handle_is_released_unless_its_token_is_kept()
+    public async Task A_handle_without_references_keeps_its_lock_until_the_provider_stops()
     {
         await using LockProvider provider = Create();
         var told = new TaskCompletionSource();
-        CancellationToken kept = Abandon(provider, told);
+        WeakReference handle = Abandon(provider, told);
 
-        await UntilAsync(() =>
-        {
-            GC.Collect();
-            GC.WaitForPendingFinalizers();
-            return _transport.Requests == 1;
-        });
+        GC.Collect();
+        GC.WaitForPendingFinalizers();
 
+        Assert.True(handle.IsAlive);
+        Assert.Null(await provider.CreateLock("dropped").TryAcquireAsync());
+        Assert.False(told.Task.IsCompleted);
+        await provider.DisposeAsync();
         await told.Task.Within(LockCluster.Limit);
-        Assert.NotNull(await provider.CreateLock("dropped").TryAcquireAsync());
-        Assert.Null(await provider.CreateLock("kept").TryAcquireAsync());
-        Assert.False(kept.IsCancellationRequested);
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static CancellationToken Abandon(LockProvider provider, TaskCompletionSource told)
+    private static WeakReference Abandon(LockProvider provider, TaskCompletionSource told)
     {
-        _ = provider.CreateLock("dropped").Acquire().HandleLostToken.Register(told.SetResult);
-        return provider.CreateLock("kept").Acquire().HandleLostToken;
+        LockHandle handle = provider.CreateLock("dropped").Acquire();
+        _ = handle.HandleLostToken.Register(told.SetResult);
+        return new(handle);
     }
 
     private LockProvider Create() => new(_transport, _clock.Options);

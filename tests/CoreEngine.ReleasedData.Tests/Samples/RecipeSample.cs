@@ -24,7 +24,7 @@ internal sealed class RecipeSample : ISample
 
     private static readonly LockOptions LongLease = new() { LeaseDuration = TimeSpan.FromHours(1) };
 
-    /// <summary>A collected handle would be released.</summary>
+    /// <summary>Releases up to 0.6.0, which also run this sample, release a collected handle.</summary>
     private readonly List<LockHandle> _held = [];
 
     /// <summary>The scan waits until the store has opened all of its groups.</summary>

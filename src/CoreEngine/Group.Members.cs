@@ -114,6 +114,11 @@ public sealed partial class Group
     public ulong OldestHistory =>
         _runtime.Context.OldestTerm is not 0 and var term ? HistoryTerms.IdOf(term) : History;
 
+    /// <summary>Whether the group may replace one that a restore or a forced recovery has lost, wholly or in part. It
+    /// is true in the first run of a restored replica, and in a cluster that has ever had a forced recovery.</summary>
+    public bool FollowsRecovery => _runtime.Configuration.ForcedEpoch != 0
+        || _runtime.Context.Shard.Roster is { WasRestored: true } or { WasForced: true };
+
     /// <summary>Waits until this replica knows a leader, and returns its replica ID.</summary>
     /// <exception cref="InvalidOperationException">The group is closing or has stopped, or this replica was removed.
     /// </exception>

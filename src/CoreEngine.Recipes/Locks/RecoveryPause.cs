@@ -39,7 +39,7 @@ internal sealed class RecoveryPause(Group group)
 
         TimeSpan age = LeaseClock.Now() - _began;
         if (age.TotalMilliseconds >= LockLimits.LeaseMsMax
-            || (group.OldestHistory >= history && group.Members.ForcedEpoch == 0))
+            || (group.OldestHistory >= history && !group.FollowsRecovery))
         {
             return false;
         }

@@ -46,6 +46,9 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// <summary>The directory held a backup's state at startup.</summary>
     internal bool WasRestored { get; init; }
 
+    /// <summary>A group that has been open since startup has had a forced recovery, at any time.</summary>
+    internal bool WasForced => _forcedEpochs is not [];
+
     /// <summary>This replica was empty or restored, and has heard of a cluster that formed without it.</summary>
     internal bool WasExcluded { get; set; }
 

@@ -51,6 +51,45 @@ public sealed class NewHistoryTests
     }
 
     [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_lock_group_that_was_lost_whole_pauses_too_but_a_first_start_does_not(bool isForced)
+    {
+        bool hasLocks = false;
+        await using ClientSite site = await StartAsync(it =>
+        {
+            _ = it.AddDistributedCache();
+            _ = hasLocks ? it.AddLocks() : it;
+        });
+        Func<Task> loseWrites = await MarkAsync(site, isForced);
+        hasLocks = true;
+        await site.Hosts.StopAsync(A);
+        if (isForced)
+        {
+            // Replica 3 has never had the lock group, so it cannot form until the recovery.
+            DateTimeOffset lost = Ambient.UtcNow;
+            await loseWrites();
+            Assert.InRange((Ambient.UtcNow - lost).TotalSeconds, 0, 9);
+            await using LockHandle first = await site.Get<LockProvider>(3).CreateLock("report").AcquireAsync();
+            Assert.InRange((Ambient.UtcNow - lost).TotalSeconds, 10, 20);
+            return;
+        }
+
+        await site.StopReplicasAsync();
+        await site.Hosts.StartAllAsync();
+        await site.StartClientAsync(A);
+        DateTimeOffset start = Ambient.UtcNow;
+        LockHandle old = await site.Get<LockProvider>(A).CreateLock("report").AcquireAsync();
+        Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 0, 3);
+        await loseWrites();
+
+        start = Ambient.UtcNow;
+        await using LockHandle next = await site.Get<LockProvider>(3).CreateLock("report").AcquireAsync();
+        Assert.True(old.HandleLostToken.IsCancellationRequested);
+        Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 8, 11);
+    }
+
+    [SimulatedTheory]
     [InlineData(false, false)]
     [InlineData(false, true)]
     [InlineData(true, false)]

@@ -27,6 +27,10 @@ internal sealed class StoreOwner(EngineReplica replica, StoreSettings settings, 
         && await placer.StepAsync(change, members, degraded, isCheck, cancellationToken).ConfigureAwait(false)
             is { } left ? $"store '{Name}': {left}" : null;
 
+    public async Task<string?> FindLossAsync(IReadOnlySet<uint> surviving, CancellationToken cancellationToken) =>
+        !replica.IsUnformed && await placer.FindLossAsync(surviving, cancellationToken).ConfigureAwait(false)
+            is { } loss ? $"store '{Name}': {loss}" : null;
+
     public IAsyncEnumerable<SavedGroup> BackupAsync(CancellationToken cancellationToken) =>
         backup.RunAsync(cancellationToken);
 }

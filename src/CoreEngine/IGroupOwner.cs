@@ -39,6 +39,14 @@ public interface IGroupOwner
         bool isCheck,
         CancellationToken cancellationToken) => Task.FromResult<string?>(null);
 
+    /// <summary>Looks for state that a forced recovery could not bring back. It is called on the coordinating replica,
+    /// after the surviving groups were recovered.</summary>
+    /// <param name="surviving">The IDs of the groups that a running member has open.</param>
+    /// <param name="cancellationToken">Fires when the caller stops waiting.</param>
+    /// <returns>What is lost and the remedy, or null if nothing is.</returns>
+    Task<string?> FindLossAsync(IReadOnlySet<uint> surviving, CancellationToken cancellationToken) =>
+        Task.FromResult<string?>(null);
+
     /// <summary>Supplies the component's whole state to <see cref="Engine.BackupAsync"/>, as at least one group.
     /// </summary>
     /// <remarks>The first group is requested before the backup's first byte. A restore stores every group on every

@@ -39,7 +39,7 @@ public sealed class ShardedStoreHostingTests
 
     [SimulatedFact]
     [Trait("Category", "Slow")]
-    public async Task A_range_that_lost_all_replicas_is_named_by_readiness_and_by_a_refused_backup()
+    public async Task A_range_that_lost_all_replicas_is_named_by_recovery_readiness_and_a_refused_backup()
     {
         var options = new ShardedStoreOptions
         {
@@ -54,7 +54,12 @@ public sealed class ShardedStoreHostingTests
         await cluster.StopAsync(2);
         Engine engine = cluster[1].GetRequiredService<Engine>();
         await UntilAsync(() => engine.FaultTolerance < 0);
-        _ = await engine.ForceRecoverAsync(acceptDataLoss: true);
+        foreach (Outcome expected in (Outcome[])[Outcome.Unknown, Outcome.Refused])
+        {
+            (Outcome outcome, string message) = await engine.ForceRecoverAsync(acceptDataLoss: true);
+            Assert.Equal(expected, outcome);
+            Assert.Matches(@"has the range \['h', end\) on replicas \[2\]\. .*restore a backup", message);
+        }
 
         // The map still lists replica 2 for the first range, which was recovered and must not be named.
         HealthReportEntry ready = default;

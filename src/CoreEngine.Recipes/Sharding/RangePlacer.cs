@@ -64,6 +64,22 @@ internal sealed class RangePlacer(IReplicaPort port, StoreRouter router, MapClie
             degraded.Contains(range.Group) || range.Replicas.Any(IsLeaving) || range.Replicas.Count < SizeOf(range);
     }
 
+    /// <inheritdoc cref="IGroupOwner.FindLossAsync"/>
+    internal async Task<string?> FindLossAsync(IReadOnlySet<uint> surviving, CancellationToken cancellationToken)
+    {
+        const string Remedy = "restore a backup, or start a replica that still has it";
+        MapResult read = await client.GetAsync(cancellationToken).ConfigureAwait(false);
+        if (read.Outcome != MapOutcome.Completed)
+        {
+            return $"the map cannot be read ({read.Refusal}). If that lasts, {Remedy}";
+        }
+
+        string lost = string.Join(", ", read.Map.Ranges.Where(range => !surviving.Contains(range.Group))
+            .Select(static range => $"{range.Range} on replicas [{string.Join(", ", range.Replicas)}]"));
+        return lost is "" ? null
+            : $"no running replica has the range {lost}. Copy what you need from the other ranges and {Remedy}";
+    }
+
     private static string Describe(RangeMap map, KeyRange range, IEnumerable<uint> target) =>
         $"moving {range} to replicas [{string.Join(", ", target)}], at map version {map.Version}";
 

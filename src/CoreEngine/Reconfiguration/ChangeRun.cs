@@ -35,6 +35,7 @@ internal sealed class ChangeRun(
     private string _dropped = "";
     private GroupJoin[] _unhealed = [];
     private int _storedJoins;
+    private string? _loss;
 
     /// <summary>The documents that have been copied to these incarnations, and that may close.</summary>
     private (ulong[] Incarnations, uint[] Documents) _healed = ([], []);
@@ -214,7 +215,16 @@ internal sealed class ChangeRun(
 
         ChangeReply[] replies = await RequestAsync(ChangeStage.Force).ConfigureAwait(false);
         Conflict = ObstacleIn(replies) is null ? ClosedState.FindUnrecovered(replies, _surveys.Values) : null;
-        return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies) ?? Conflict);
+        string? left = ObstacleIn(replies) ?? Conflict;
+        if (left is null)
+        {
+            // A range may have moved or opened since the survey, so only a second finding is final.
+            left = await RecoveryConflicts.FindLossAsync(host, _surveys.Values, cancellationToken)
+                .ConfigureAwait(false);
+            (Conflict, _loss) = (left == _loss ? left : null, left);
+        }
+
+        return ([.. replies.SelectMany(static reply => reply.Groups)], left);
     }
 
     /// <summary>A retiring replica that serves a group while none that stays can; 0 if none is known.</summary>

@@ -1,14 +1,28 @@
+using System.Collections.Generic;
 using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Lifecycle;
 
 namespace CoreEngine.Reconfiguration;
 
-/// <summary>Finds why a forced recovery would split a group, however often it is repeated.</summary>
+/// <summary>Finds why a forced recovery would split a group or leave one out, however often it is repeated.</summary>
 internal static class RecoveryConflicts
 {
     /// <param name="views">Those of all running replicas.</param>
     internal static string? Find(IEngineHost host, RecoveryView[] views) =>
         FindCluster(host) ?? FindLeader(views) ?? FindRival(views);
+
+    /// <summary>Only its owner knows of a group that no running replica has.</summary>
+    internal static async Task<string?> FindLossAsync(
+        IEngineHost host, IEnumerable<ChangeReply> surveys, CancellationToken token)
+    {
+        HashSet<uint> surviving =
+            [.. surveys.SelectMany(static it => it.Recoveries?.Select(static view => view.Group) ?? it.Groups)];
+        string?[] losses = await Task.WhenAll(host.Owners.All.Select(it => it.FindLossAsync(surviving, token)))
+            .ConfigureAwait(false);
+        return losses.OfType<string>().ToArray() is [_, ..] found ? string.Join("; ", found) : null;
+    }
 
     /// <summary>Members answer no survey of a directory that is outside, so they would pass for lost.</summary>
     private static string? FindCluster(IEngineHost host) => host.Loop.Peers.Seen

@@ -4,14 +4,19 @@ using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Tests.Machines;
 using CoreEngine.Model;
 using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
 
 public class SqliteMachineTests
 {
+    private const string Tokens = "CREATE TABLE t (token DEFAULT (lower(hex(randomblob(16)))))";
+    private const string NewToken = "INSERT INTO t DEFAULT VALUES RETURNING token";
+
     [SimulatedFact]
     public async Task Rejections_roll_back_and_a_restart_resumes_without_applying_again()
     {
@@ -47,6 +52,53 @@ public class SqliteMachineTests
         _ = await sql.ProposeAsync("INSERT INTO t VALUES (6); SELECT * FROM missing");
         Assert.NotNull(await sql.Group.Stopped);
         Assert.Equal("1|4|5", sql.Machine.Run("SELECT n FROM t"));
+    }
+
+    [SimulatedTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_new_group_refuses_a_schema_that_draws_random_values_until_it_is_corrected(int replicas)
+    {
+        var script = new SqlScript($"{Tokens}; INSERT INTO t DEFAULT VALUES");
+        await using HostCluster cluster = ClusterOf(replicas, script);
+        int[] ids = [.. Enumerable.Range(1, replicas)];
+        await Task.WhenAll(ids.Select(id => Task.Run(() => cluster.StartAsync(id))));
+        EngineFault? fault = await await Task.WhenAny(ids.Select(id => cluster.Group<ScriptedSql>(id).Group.Stopped));
+        Assert.Matches("Schema draws from random.*SchemaMigrations", fault!.Reason);
+
+        await Task.WhenAll(ids.Select(cluster.StopAsync));
+        Exception again = await Assert.ThrowsAnyAsync<Exception>(() => Task.WhenAll(ids.Select(cluster.StartAsync)));
+        Assert.Contains("Schema draws from random", again.Message, StringComparison.Ordinal);
+
+        await Task.WhenAll(ids.Select(cluster.StopAsync));
+        script.Schema = Tokens;
+        await cluster.StartAllAsync();
+        CommandResult<string> row = await cluster.Group<ScriptedSql>().ProposeAsync(NewToken);
+        Assert.Equal(32, row.Reply.Length);
+    }
+
+    /// <summary>The group begins with a function of its own, which the engine leaves alone, as if it were older.
+    /// </summary>
+    [SimulatedFact]
+    public async Task An_existing_group_runs_a_schema_that_draws_random_values_on_an_empty_file()
+    {
+        var script = new SqlScript("CREATE TABLE t AS SELECT length(randomblob(4)) n") { HasOwnRandom = true };
+        await using HostCluster cluster = ClusterOf(3, script);
+        await cluster.StartAllAsync();
+        _ = await HostCluster.CommitAsync(cluster.Group<ScriptedSql>(), "UPDATE t SET n = n + 1");
+
+        script.HasOwnRandom = false;
+        await cluster.StopAsync(2);
+        File.Delete(Path.Combine(cluster.DirectoryOf(2), "state.db"));
+        await cluster.StartAllAsync();
+        await cluster.StopAsync([3], losesDisks: true);
+        await cluster.StartAsync(3);
+        _ = await cluster.ChangeAsync(1, [3], [3]);
+
+        foreach (int id in (int[])[2, 3])
+        {
+            Assert.Equal("5", (await HostCluster.CommitAsync(cluster.Group<ScriptedSql>(id), "SELECT n FROM t")).Reply);
+        }
     }
 
     [SimulatedFact]
@@ -146,6 +198,9 @@ public class SqliteMachineTests
         await view.WriteAsync(PipeWriter.Create(bytes), default);
         return bytes.ToArray();
     }
+
+    private static HostCluster ClusterOf(int replicas, SqlScript script) =>
+        new(replicas, engine => engine.AddGroup<ScriptedSql>("sql").Services.AddSingleton(script));
 }
 
 internal sealed class SqlNotes(EngineOptions options) : SqliteStateMachine<string, string>(
@@ -176,4 +231,31 @@ internal sealed class SqlRunner(EngineOptions options) : SqliteStateMachine<stri
         Calls++;
         return Run(command) is var reply and not "reject" ? reply : throw new CommandRejectedException();
     }
+}
+
+internal sealed class SqlScript(string schema)
+{
+    internal string Schema { get; set; } = schema;
+
+    internal bool HasOwnRandom { get; set; }
+
+    internal SqliteConnection Connect(string directory)
+    {
+        var connection = new SqliteConnection($"Data Source={directory}/state.db;Pooling=false");
+        if (HasOwnRandom)
+        {
+            connection.CreateFunction("randomblob", static (int length) => new byte[length]);
+        }
+
+        return connection;
+    }
+}
+
+internal sealed class ScriptedSql(EngineOptions options, SqlScript script)
+    : SqliteStateMachine<string, string>(() => script.Connect(options.Directory), TallyJson.Default)
+{
+    protected override string Schema => script.Schema;
+
+    protected override string Apply(string command, CommandContext context) =>
+        string.Join('|', Query(command, static row => row[0]));
 }

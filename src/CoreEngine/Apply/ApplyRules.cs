@@ -10,6 +10,10 @@ internal readonly record struct ApplyRules(bool IsStrict, int Version, bool Need
     /// <summary>The key of the commands' random values. Without one, they follow from the log entry alone.</summary>
     internal byte[]? Secret { get; init; }
 
+    /// <summary>This replica has just begun the group. Unlike the rest, it is local, and may only stop the replica.
+    /// </summary>
+    internal bool IsNewGroup { get; init; }
+
     /// <summary>A member runs 0.3.0, so SQL must have the effect that it has there.</summary>
     internal bool KeepsOldSql { get; init; }
 

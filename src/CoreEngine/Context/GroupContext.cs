@@ -97,6 +97,10 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// </summary>
     internal ulong OldestTerm { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>Whether the group has begun empty since it was opened, with this directory as an initial
+    /// member. Null while a group that was opened empty has no members.</summary>
+    internal bool? IsNew { get; set; } = false;
+
     /// <summary>This start or an earlier one has discarded the log of this local group.</summary>
     internal bool WasDiscarded { get; set; }
 
@@ -228,6 +232,17 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal InvalidOperationException RemovedError() => new($"Group '{Name}': {Removal.Statement}.");
 
     internal void ClearProblem(LogEvent kind) => Problems = Problems.Remove(kind);
+
+    /// <summary>Decides <see cref="IsNew"/>. A replica that lost its disk is listed under its old incarnation.
+    /// </summary>
+    internal void RecordFirstMembers(Configuration members)
+    {
+        if (IsNew is null && members.Epoch != 0)
+        {
+            IsNew = members.Epoch == Configuration.FirstEpoch
+                && members.Lists(shard.Replica, shard.Log.Identity.Incarnation);
+        }
+    }
 
     /// <summary>Publishes the final status and records the fault, unless there is one already.</summary>
     internal void RecordFault(EngineFault fault)

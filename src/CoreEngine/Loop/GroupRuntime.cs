@@ -283,6 +283,7 @@ internal sealed class GroupRuntime : IGroupControl
             Context.Configuration = latest;
         }
 
+        Context.RecordFirstMembers(Suffix.Configurations.Base);
         Inbox.Compressor.Agreed(Suffix.Configurations.Base);
         FrontierValues frontiers = Frontiers.Values;
         ProgressSample sample = View.Sample.Next(

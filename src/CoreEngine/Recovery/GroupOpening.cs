@@ -119,6 +119,7 @@ internal static class GroupOpening
         (string name, IStateMachine machine, GroupOptions options) = request;
         Contract contract = options.Factory.ContractOf(options);
         GroupDescriptor wanted = WantedOf(loop, request, membership);
+        bool isEmpty = recovered.IsUnused;
         ProtocolInstance parts = options.Factory.Open(loop, recovered, options, membership, wanted);
         var setup = new GroupSetup(name, machine, options, contract, parts.Core, recovered.Suffix, parts.Frontiers)
         {
@@ -127,6 +128,7 @@ internal static class GroupOpening
         var group = new GroupRuntime(loop, setup, parts.CreateDriver, StagesOf) { CommitProof = parts.Frontiers.Proof };
         group.Context.CopiedAt = recovered.CopiedAt;
         group.Context.OldestTerm = recovered.Snapshot?.Manifest.Term ?? 0;
+        group.Context.IsNew = isEmpty && options.Factory.Kind == ProtocolKind.Raft ? null : false;
         group.Context.WasDiscarded = recovered.Descriptor is { WasDiscarded: true };
         if (!group.Context.IsInternal)
         {

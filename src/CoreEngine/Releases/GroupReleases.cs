@@ -475,6 +475,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted)
         {
             Secret = _ledger.Secret,
+            IsNewGroup = _group.IsNew == true,
             KeepsOldSql = _ledger.MayHaveOldEngine,
             SortsReplies = !_ledger.MayHaveOldEngine && _group.Options.Keys is not null,
             HasUnsignedReplies = _group.Options.Keys is null,

@@ -56,6 +56,9 @@ internal sealed class CommandRunner : IDisposable
 
     internal int CachedCount => _cached.Count;
 
+    /// <inheritdoc cref="SqlRandom.HasDrawnPublicValue"/>
+    internal bool HasDrawnPublicValue => _hooks is { Functions.Random.HasDrawnPublicValue: true };
+
     internal string[] FactorySettings { get; }
 
     /// <summary>The settings with which each command starts.</summary>

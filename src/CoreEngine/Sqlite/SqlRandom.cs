@@ -26,6 +26,9 @@ internal sealed class SqlRandom
     /// <summary>The group's secret at the entries that start from here on, or null if it has none yet.</summary>
     internal byte[]? Secret { get; set; }
 
+    /// <summary>Whether the current entry has drawn a value that anyone can compute.</summary>
+    internal bool HasDrawnPublicValue => _public is not null;
+
     /// <summary>Begins the sequence of a log entry. Nothing is hashed until a value is drawn.</summary>
     internal void Start(in CommandContext entry)
     {

@@ -20,13 +20,13 @@ namespace CoreEngine;
 public abstract class SqliteStateMachine<TCommand, TReply>
     : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews
 {
-    /// <summary>The index of a progress row that only a file with nothing but its initial content has.</summary>
-    private const long Unused = -1;
+    private const long Unused = SchemaRandomness.Unused;
 
     private readonly Func<DbConnection> _connect;
     private readonly TemporaryFiles _temporary;
     private CommandRunner? _runner;
     private SchemaRecord? _record;
+    private bool _isNewGroupVerified;
     private bool _isRecorded;
     private FreePages? _freePages;
 
@@ -150,6 +150,12 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         ArgumentNullException.ThrowIfNull(batch);
         using CommandRunner.EngineScope scope = Runner.Enter();
         Runner.VerifyFile();
+        if (Rules.IsNewGroup && !_isNewGroupVerified)
+        {
+            SchemaRandomness.VerifyNewGroup(Connection);
+            _isNewGroupVerified = true;
+        }
+
         Runner.Checkpoints.BeforeBatch();
         _temporary.ProvideIfLost(Connection);
         PrepareConnection();
@@ -255,6 +261,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         if (Record.FindDifference(connection, ApplicationVersion) is not { } difference
             || ProgressRecord.Decode(connection.NewestRecord()) is { IsRestoring: true })
         {
+            SchemaRandomness.ThrowIfRefused(connection);
             return false;
         }
 
@@ -321,6 +328,11 @@ public abstract class SqliteStateMachine<TCommand, TReply>
                 """,
                 Unused);
             _ = Runner.Run(SqlScope.Schema, default, Connection, (db, _) => db.Execute($"{Schema};"));
+            if (Runner.HasDrawnPublicValue)
+            {
+                SchemaRandomness.RecordDraw(Connection);
+            }
+
             Record.Create(Connection, Runner.FactorySettings);
             _ = Connection.Execute("COMMIT");
         }

@@ -1,0 +1,39 @@
+using System;
+using System.Data.Common;
+
+namespace CoreEngine.Sqlite;
+
+/// <summary>Keeps a new group from starting with values that its schema drew from random() or randomblob().</summary>
+/// <remarks>The schema runs before the group has a secret, so it draws the same values in every cluster. A replica of
+/// an existing group must still be able to run it on an empty file. So the draw is only recorded, in the progress row
+/// of an unused file, until the group turns out to be new.</remarks>
+internal static class SchemaRandomness
+{
+    /// <summary>The index of a progress row that only a file with nothing but its initial content has.</summary>
+    internal const long Unused = -1;
+
+    private const string Drawn = "x'01'", Refused = "x'02'";
+
+    internal static void RecordDraw(DbConnection connection) =>
+        connection.Execute($"UPDATE coreengine_progress SET record = {Drawn} WHERE idx = $1", Unused);
+
+    /// <summary>The refusal is stored, because the group is no longer new after a restart.</summary>
+    internal static void VerifyNewGroup(DbConnection connection)
+    {
+        _ = connection.Execute(
+            $"UPDATE coreengine_progress SET record = {Refused} WHERE idx = $1 AND record = {Drawn}", Unused);
+        ThrowIfRefused(connection);
+    }
+
+    internal static void ThrowIfRefused(DbConnection connection)
+    {
+        const string Sql = $"SELECT 1 FROM coreengine_progress WHERE idx = $1 AND record = {Refused}";
+        if (connection.HasTable("coreengine_progress") && connection.Column<long>(Sql, Unused) is not [])
+        {
+            throw new InvalidOperationException(
+                "Schema draws from random() or randomblob(), directly or through a default or trigger. It runs before "
+                + "the group has a secret, so anyone can compute those values. Move the statement that writes them "
+                + "from Schema to SchemaMigrations or a command, and restart");
+        }
+    }
+}

@@ -81,10 +81,12 @@ public sealed partial class Group
         return null;
     }
 
-    internal Refusal ChargeMemory(int bytes)
+    /// <param name="inFlightPercent">The part of this replica's budget that admitted commands will take.</param>
+    internal Refusal ChargeMemory(int bytes, int inFlightPercent = 0)
     {
         HeapBudget? budget = _runtime.Context.EngineOptions.Budget;
-        (uint fullest, int most) = (Replica, budget?.Charge(bytes) ?? 0);
+        long percent = (long)(budget?.Charge(bytes) ?? 0) + inFlightPercent;
+        (uint fullest, int most) = (Replica, int.CreateSaturating(percent));
 
         // A faulty HotStuff member must not be able to stop the others' writes.
         if (budget is { HasFullPeers: true } && _runtime.Options.Protocol.TrustsPeers)

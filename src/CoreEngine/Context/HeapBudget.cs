@@ -29,6 +29,9 @@ internal sealed class HeapBudget(long? configuredBytes)
     private const int ForecastMs = 30_000;
     private const int EvictionWarningMs = 60_000;
 
+    /// <summary>A shorter queue of commands counts as this long, because a burst may follow.</summary>
+    private const int QueueLengthMin = 1024;
+
     /// <summary>The data may use one such part of the default budget, however large the application's heap.</summary>
     private const int DataParts = 8;
 
@@ -53,6 +56,9 @@ internal sealed class HeapBudget(long? configuredBytes)
     private readonly bool _isDefault = configuredBytes is null;
     private long _used;
     private long _reserved;
+
+    /// <summary>What the typed commands that are admitted, and not yet applied, are expected to add.</summary>
+    private long _inFlight;
     private long _unmeasured = SampleBytes;
 
     /// <summary>The smallest heap since the last full collection that this class started.</summary>
@@ -106,7 +112,8 @@ internal sealed class HeapBudget(long? configuredBytes)
 
     internal string? Problem => PercentOf(Volatile.Read(ref _used) + Expected) is >= WarningPercent and var percent
         ? $"memory is at {percent}% of its budget of {Bytes / MiB} MiB, and writes that add data are refused from "
-            + "100%. Delete data, or raise the heap limit or MemoryBudgetBytes"
+            + "100%. Delete data, or raise the heap limit or MemoryBudgetBytes. A StateMachine or OutboxStateMachine "
+            + "then refuses its deletions too, unless it overrides FreesMemory"
         : null;
 
     internal string? EvictionProblem => NowMs < Volatile.Read(ref _evictsUntilMs)
@@ -114,7 +121,11 @@ internal sealed class HeapBudget(long? configuredBytes)
             + "MemoryBudgetBytes, or lower SizeLimit"
         : null;
 
+    internal long InFlightBytes => Volatile.Read(ref _inFlight);
+
     private long Expected => NowMs < _expected.UntilMs ? _expected.Bytes : 0;
+
+    private long Coming => Expected + InFlightBytes;
 
     private bool IsCollecting => LastFullCollection().Index == _previousIndex;
 
@@ -148,6 +159,26 @@ internal sealed class HeapBudget(long? configuredBytes)
             ? Volatile.Read(ref _used)
             : Measure());
 
+    /// <summary>What to reserve for a command until it is applied. It is 0 if the group's queue, filled with such
+    /// commands, would take at most a sixteenth of the free budget.</summary>
+    /// <remarks>Text doubles in memory, and the default budget also holds a snapshot's copies. Every member may admit
+    /// as much as this one at the same time.</remarks>
+    internal long ReservationFor(int commandBytes, int members, int queueLength)
+    {
+        long bytes = (long)commandBytes * (_isDefault ? 5 : 2) * int.Max(members, 1);
+        return bytes * int.Max(queueLength, QueueLengthMin) <= (Bytes - Volatile.Read(ref _used)) / 16 ? 0 : bytes;
+    }
+
+    /// <summary>Counts a command as in flight, and returns the percentage that the earlier ones take.</summary>
+    internal int Admit(long bytes) => PercentOf(Interlocked.Add(ref _inFlight, bytes) - bytes);
+
+    /// <summary>Ends <see cref="Admit"/>. What was applied is first counted towards the next measurement.</summary>
+    internal void Release(long bytes, bool mayBeApplied)
+    {
+        _ = Interlocked.Add(ref _unmeasured, mayBeApplied ? bytes : 0);
+        _ = Interlocked.Add(ref _inFlight, -bytes);
+    }
+
     /// <summary>Returns the percentage in use after an allocation that is near, and includes it in warnings.</summary>
     internal int Forecast(long bytes)
     {
@@ -172,7 +203,7 @@ internal sealed class HeapBudget(long? configuredBytes)
             _isActive |= isActive || hasWriters;
             long used = Ambient.HeapBytes;
             _lowest = long.Min(_lowest, used);
-            if (PercentOf(WithCopies(used) + Expected) >= AmplePercent)
+            if (PercentOf(WithCopies(used) + Coming) >= AmplePercent)
             {
                 bool mayBeShort = used > ShareCeilingBytes || Reaches(AmplePercent, used);
                 used = mayBeShort ? long.Min(used, MeasureLive(0)) : used;
@@ -216,7 +247,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     }
 
     /// <summary>Whether a heap of this size would use so much of the budget if all of it were live.</summary>
-    private bool Reaches(int percent, long heap) => PercentOf(ShareOf(heap, WithCopies(heap)) + Expected) >= percent;
+    private bool Reaches(int percent, long heap) => PercentOf(ShareOf(heap, WithCopies(heap)) + Coming) >= percent;
 
     /// <summary>Leaves out what the application's own objects add to the bytes that a heap needs.</summary>
     private long ShareOf(long heap, long needed) => heap > ShareCeilingBytes || CountsWholeHeap || DataBytes is null

@@ -49,15 +49,17 @@ internal static class TypedSubmitter
         try
         {
             gate.Serialize(command, buffer);
-            if (ChargeMemory(group, gate, buffer.WrittenCount) is { Code: RefusalCode.MemoryFull } full
-                && gate.MayGrow?.Invoke(command) == true)
+            int bytes = buffer.WrittenCount;
+            long reservation = ReservationFor(group, bytes);
+            if (reservation > 0 && gate.MayGrow?.Invoke(command) == true)
             {
-                call.Error = $"{full.Statement}. Only commands that free memory pass: mark one with "
-                    + "[Command(FreesMemory = true)], or override FreesMemory in a StateMachine.";
-                return group.Runtime.Inbox.Refused(full);
+                return SubmitReserved(group, gate, buffer.WrittenSpan, reservation, call, by, token);
             }
 
-            return Submit(group, buffer.WrittenSpan, call.Memory, by, token);
+            return ChargeMemory(group, gate, bytes) is { Code: RefusalCode.MemoryFull } full
+                && gate.MayGrow?.Invoke(command) == true
+                ? RefuseFull(group, call, full, inFlightPercent: 0)
+                : Submit(group, buffer.WrittenSpan, call.Memory, by, token);
         }
         catch (CommandRefusedException refused)
         {
@@ -69,15 +71,79 @@ internal static class TypedSubmitter
         }
     }
 
+    private static long ReservationFor(Group group, int bytes) =>
+        group.Runtime is { Applier.Store: null, Context.EngineOptions.Budget: { } budget } runtime
+            ? budget.ReservationFor(bytes, runtime.Configuration.Members.Length, runtime.Slots.InUse)
+            : 0;
+
+    /// <summary>No measurement sees a command before it is applied, so it counts against later ones until then.
+    /// </summary>
+    private static ValueTask<Receipt> SubmitReserved<TReply>(
+        Group group,
+        CommandGate gate,
+        ReadOnlySpan<byte> bytes,
+        long reservation,
+        TypedProposal<TReply> call,
+        in Deduplication by,
+        CancellationToken token)
+    {
+        HeapBudget budget = group.Runtime.Context.EngineOptions.Budget!;
+        int inFlightPercent = budget.Admit(reservation);
+        Task<Receipt>? started = null;
+        try
+        {
+            if (ChargeMemory(group, gate, bytes.Length, inFlightPercent) is { Code: RefusalCode.MemoryFull } full)
+            {
+                return RefuseFull(group, call, full, full.First == group.Replica ? inFlightPercent : 0);
+            }
+
+            // The reservation ends with the proposal, even if its caller cancels the wait or never awaits it.
+            started = ReleaseAsync(Submit(group, bytes, call.Memory, by, CancellationToken.None), budget, reservation);
+            return new(started.WaitAsync(token));
+        }
+        finally
+        {
+            if (started is null)
+            {
+                budget.Release(reservation, mayBeApplied: false);
+            }
+        }
+    }
+
+    private static async Task<Receipt> ReleaseAsync(ValueTask<Receipt> pending, HeapBudget budget, long reservation)
+    {
+        Receipt receipt = default;
+        try
+        {
+            receipt = await pending.ConfigureAwait(false);
+            return receipt;
+        }
+        finally
+        {
+            budget.Release(reservation, mayBeApplied: receipt.Outcome != Outcome.Refused);
+        }
+    }
+
+    private static ValueTask<Receipt> RefuseFull<TReply>(
+        Group group, TypedProposal<TReply> call, Refusal full, int inFlightPercent)
+    {
+        string inFlight = inFlightPercent == 0 ? ""
+            : $" Commands in flight account for {inFlightPercent}%, so a retry may pass once they are applied.";
+        call.Error = $"{full.Statement}.{inFlight} Only commands that free memory pass. A StateMachine or "
+            + "OutboxStateMachine refuses even its deletions unless it overrides FreesMemory. In a replicated class, "
+            + "mark such a command with [Command(FreesMemory = true)].";
+        return group.Runtime.Inbox.Refused(full);
+    }
+
     /// <summary>Heaps differ between replicas, so only the proposer decides. Full peers have reported to it.</summary>
-    private static Refusal ChargeMemory(Group group, CommandGate gate, int bytes)
+    private static Refusal ChargeMemory(Group group, CommandGate gate, int bytes, int inFlightPercent = 0)
     {
         if (gate.HasAllocated)
         {
             (gate.HasAllocated, bytes) = (false, int.Max(bytes, HeapBudget.SampleBytes));
         }
 
-        return group.Runtime.Applier.Store is null ? group.ChargeMemory(bytes) : default;
+        return group.Runtime.Applier.Store is null ? group.ChargeMemory(bytes, inFlightPercent) : default;
     }
 
     private static ValueTask<Receipt> Submit(

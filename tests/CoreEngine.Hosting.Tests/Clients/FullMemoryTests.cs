@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Text;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Outbox;
 using CoreEngine.Typed;
@@ -58,7 +59,37 @@ public sealed partial class FullMemoryTests
         Assert.Equal(RefusalCode.MemoryFull, (await lines.ProposeAsync("a")).Receipt.Refusal.Code);
         Assert.Equal(RefusalCode.MemoryFull, (await lines.ProposeAsync("a", CallTests.NewKey())).Receipt.Refusal.Code);
         Assert.Equal(RefusalCode.MemoryFull, (await lines.ProposeAsync("a", session)).Receipt.Refusal.Code);
+        Assert.Contains("overrides FreesMemory", (await lines.ProposeAsync("a")).Error, StringComparison.Ordinal);
         Assert.Equal("clear", (await lines.ProposeAsync("clear", session)).Reply);
+    }
+
+    /// <summary>The heap is far below this budget, so only reservations can fill it.</summary>
+    [Fact]
+    public async Task A_large_command_counts_against_later_ones_until_it_is_applied()
+    {
+        await using InMemoryCluster cluster =
+            await InMemoryCluster.StartAsync(1, static options => options with { MemoryBudgetBytes = 8L << 30 });
+        var machine = new Lines();
+        IGroup<Lines> lines = (await cluster.OpenGroupAsync("lines", () => machine))[1].As<Lines>();
+        HeapBudget budget = lines.Group.Runtime.Context.EngineOptions.Budget!;
+        List<long> reserved = [];
+        machine.OnApply = () => reserved.Add(budget.InFlightBytes);
+        string large = new('x', 300_000);
+        (await lines.ProposeAsync("small")).EnsureSuccess();
+        _ = await lines.ProposeAsync(large);
+        Assert.Equal([0, 2 * large.Length], reserved);
+        Assert.Equal(0, budget.InFlightBytes);
+
+        _ = budget.Admit(budget.Bytes);
+        CommandResult<string> refused = await lines.ProposeAsync(large);
+        Assert.Equal(RefusalCode.MemoryFull, refused.Receipt.Refusal.Code);
+        Assert.Contains("in flight account for 100%", refused.Error, StringComparison.Ordinal);
+        (await lines.ProposeAsync("clear")).EnsureSuccess();
+        budget.Release(budget.Bytes, mayBeApplied: false);
+
+        ValueTask<CommandResult<string>> unawaited = lines.ProposeAsync(large);
+        await Polling.UntilAsync(() => Task.FromResult(budget.InFlightBytes == 0));
+        Assert.Equal(Outcome.Committed, (await unawaited).Receipt.Outcome);
     }
 
     [Replicated]
@@ -94,10 +125,13 @@ public sealed partial class FullMemoryTests
         private static ISerializer<string> Text { get; } = new FunctionFormat<string>(
             static (text, writer) => Encoding.UTF8.GetBytes(text, writer), Encoding.UTF8.GetString);
 
+        internal Action? OnApply { get; set; }
+
         protected override bool FreesMemory(string command) => command is "clear";
 
         protected override string Apply(string command, CommandContext context)
         {
+            OnApply?.Invoke();
             State = command is "clear" ? "" : State + command;
             return command;
         }

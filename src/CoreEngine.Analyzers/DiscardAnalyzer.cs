@@ -32,7 +32,12 @@ public sealed class DiscardAnalyzer : DiagnosticAnalyzer
         context.ConfigureGeneratedCodeAnalysis(
             GeneratedCodeAnalysisFlags.Analyze | GeneratedCodeAnalysisFlags.ReportDiagnostics);
         context.RegisterOperationAction(
-            Check, OperationKind.ExpressionStatement, OperationKind.Conversion, OperationKind.Invocation);
+            Check,
+            OperationKind.ExpressionStatement,
+            OperationKind.Conversion,
+            OperationKind.Invocation,
+            OperationKind.VariableDeclarator,
+            OperationKind.SimpleAssignment);
     }
 
     private static void Check(OperationAnalysisContext context)
@@ -42,7 +47,7 @@ public sealed class DiscardAnalyzer : DiagnosticAnalyzer
             IExpressionStatementOperation statement => (statement.Operation, false),
             IConversionOperation { IsImplicit: true } it when Results.IsPlainTask(it.Type) => (it.Operand, true),
             IInvocationOperation { TargetMethod.Name: "Wait" } wait => (wait.Instance, true),
-            _ => (null, false),
+            _ => (NeverRead(context.Operation).WithoutConversions(), false),
         };
         if (Results.Of(value?.Type) is not { } result || !Results.IsUnread(value) || IsExpectedToThrow(value!)
             || (context.IsGeneratedCode && !value!.Syntax.GetLocation().GetMappedLineSpan().HasMappedPath))
@@ -55,6 +60,7 @@ public sealed class DiscardAnalyzer : DiagnosticAnalyzer
         properties["IsTask"] = result.IsTask ? "" : null;
         properties["IsArray"] = result.IsArray ? "" : null;
         properties["IsPlainTask"] = isPlainTask ? "" : null;
+        properties["IsStored"] = NeverRead(context.Operation) is null ? null : "";
         properties["CanCheck"] = canCheck ? "" : null;
         context.ReportDiagnostic(Diagnostic.Create(
             Rule,
@@ -64,6 +70,15 @@ public sealed class DiscardAnalyzer : DiagnosticAnalyzer
             canCheck ? "call EnsureSuccess() on it, " : "",
             isPlainTask ? "'_ = await' or a cast to Task" : "'_ ='"));
     }
+
+    /// <summary>The value that an operation stores in a variable that nothing reads, or null.</summary>
+    private static IOperation? NeverRead(IOperation store) => store switch
+    {
+        IVariableDeclaratorOperation it when Results.IsNeverRead(it.Symbol, it) => it.Initializer?.Value,
+        ISimpleAssignmentOperation { Target: ILocalReferenceOperation target } it
+            when Results.IsNeverRead(target.Local, it) => it.Value,
+        _ => null,
+    };
 
     /// <summary>A test's lambda, as in <c>Assert.ThrowsAsync</c>, never gets as far as a result.</summary>
     private static bool IsExpectedToThrow(IOperation value) =>

@@ -30,6 +30,7 @@ internal static class Results
         ICollectionExpressionOperation items => items.Elements.Any(IsUnread),
         ISpreadOperation spread => IsUnread(spread.Operand),
         IAnonymousFunctionOperation function => function.Body.Returns().Any(IsUnread),
+        ITranslatedQueryOperation query => IsUnread(query.Operation),
         IMethodReferenceOperation => true,
         IInvocationOperation call => IsUnreadCall(call),
 
@@ -39,6 +40,12 @@ internal static class Results
         ILocalReferenceOperation local => IsOnlyUse(local),
         _ => false,
     };
+
+    /// <summary>Whether a variable for results is at most assigned. One that is named <c>_</c> is a discard.</summary>
+    internal static bool IsNeverRead(ILocalSymbol local, IOperation store) =>
+        local is { IsRef: false, Name: not "_" } && Of(local.Type) is not null
+        && store.Root().UsesOf(local)
+            .All(static it => it.IsAssigned() && it.Parent!.Parent is IExpressionStatementOperation);
 
     private static bool IsResult(ITypeSymbol? type) => type is INamedTypeSymbol
         && (type.Name is "LockRefusal" or "OutboxRefusal" or "TextApplyResult"
@@ -68,7 +75,8 @@ internal static class Results
             "AsTask" or "ConfigureAwait" or "WaitAsync" or "GetAwaiter" or "GetResult" or "ToArray" or "ToList"
                 when isLibrary => IsUnread(call.Receiver()),
             "WhenAll" when isLibrary => IsUnread(call.Argument(0)),
-            "Select" when isLibrary => IsUnread(call.Argument(1)),
+            "Select" or "SelectMany" or "Zip" or "Join" or "GroupJoin" when isLibrary =>
+                IsUnread(call.Arguments.LastOrDefault(static it => it.Value is IDelegateCreationOperation)?.Value),
             "Observe" when method.IsIn("CoreEngine") => call.Arguments.Any(static it =>
                 Mentions(it.Value.Type) && it.Value is IAwaitOperation or IInvocationOperation && IsUnread(it.Value)),
 

@@ -37,6 +37,17 @@ public sealed class DiscardFix : CodeFixProvider
             return;
         }
 
+        TextChange[] removal = [];
+        if (context.Diagnostics[0].Properties.GetValueOrDefault("IsStored") is not null)
+        {
+            if (DeclarationOf(value, model) is not { } declaration)
+            {
+                return;
+            }
+
+            removal = [new(TextSpan.FromBounds(declaration.SpanStart, value.SpanStart), "")];
+        }
+
         var edits = new Edits(value, model, context.Diagnostics[0].Properties);
         TextChange[] check = edits.Check();
 
@@ -49,12 +60,26 @@ public sealed class DiscardFix : CodeFixProvider
         {
             if (changes.Length > 0)
             {
+                Document changed = document.WithText(text.WithChanges([.. removal, .. changes]));
                 context.RegisterCodeFix(
-                    CodeAction.Create(title, _ => Task.FromResult(document.WithText(text.WithChanges(changes))), key),
-                    context.Diagnostics);
+                    CodeAction.Create(title, _ => Task.FromResult(changed), key), context.Diagnostics);
             }
         }
     }
+
+    /// <summary>The statement that declares a variable for a call's value, if the call could stand without it.
+    /// </summary>
+    private static LocalDeclarationStatementSyntax? DeclarationOf(ExpressionSyntax value, SemanticModel model) =>
+        value is AwaitExpressionSyntax or InvocationExpressionSyntax
+        && value.Parent?.Parent is VariableDeclaratorSyntax variable
+        && variable.Parent is VariableDeclarationSyntax { Variables.Count: 1 }
+        && variable.Parent.Parent is LocalDeclarationStatementSyntax it
+        && model.GetDeclaredSymbol(variable) is { } local
+        && !(it.Parent is GlobalStatementSyntax ? it.Parent.Parent! : it.Parent!).DescendantNodes()
+            .OfType<IdentifierNameSyntax>().Any(name => name.Identifier.ValueText == local.Name
+                && SymbolEqualityComparer.Default.Equals(model.GetSymbolInfo(name).Symbol, local))
+            ? it
+            : null;
 
     /// <summary>Each edit only inserts text, so the code keeps its comments and layout. It is empty if it does not
     /// apply.</summary>

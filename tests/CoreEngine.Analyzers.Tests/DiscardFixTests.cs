@@ -22,6 +22,12 @@ public class DiscardFixTests
         "Task M(Group g) => g.RemoveAsync(1);",
         "async Task M(Group g) => (await g.RemoveAsync(1)).EnsureSuccess();",
         "async Task M(Group g) => _ = await g.RemoveAsync(1);")]
+    [InlineData(
+        "async Task M(Group g) { var r = await g.SnapshotAsync(); }",
+        "async Task M(Group g) { (await g.SnapshotAsync()).EnsureSuccess(); }",
+        "async Task M(Group g) { _ = await g.SnapshotAsync(); }")]
+    [InlineData("void M(Group g) { CoreEngine.Model.Refusal r; r = g.CheckMemory(1); }")]
+    [InlineData("void M(Group g) { var r = g.CheckMemory(1); r = default; }")]
     [InlineData("void M(Group g) { g.SnapshotAsync(); }", "void M(Group g) { _ = g.SnapshotAsync(); }")]
     [InlineData(
         "Action<int> M(Group g) => _ => g.CheckMemory(1);",

@@ -58,6 +58,38 @@ public static partial class HttpResultExtensions
         return result.Value is null ? TypedResults.NotFound() : TypedResults.Ok(result.Value);
     }
 
+    /// <summary>Returns 200 with the value, 404 if the value is null, 422 if the read itself is wrong, or 503.
+    /// </summary>
+    public static IResult ToHttpResult<TValue>(this Reading<TValue> reading) =>
+        !reading.IsGranted ? Problem(reading.ToString(), StatusOf(reading.Refusal))
+        : reading.Value is null ? TypedResults.NotFound()
+        : TypedResults.Ok(reading.Value);
+
+    /// <summary>Returns 204 if the proposal is committed or acknowledged, 410, 422 or 503 if it was refused, and 500 if
+    /// its outcome is unknown.</summary>
+    public static IResult ToHttpResult(this Receipt receipt) => receipt.Outcome switch
+    {
+        Outcome.Committed or Outcome.Acknowledged => TypedResults.NoContent(),
+        Outcome.Refused => Problem(receipt.Refusal.ToString(), StatusOf(receipt.Refusal)),
+        _ => Problem($"{receipt}. A retry could apply it twice.", Status500InternalServerError),
+    };
+
+    /// <summary>Returns 200 with <see cref="DocumentReceipt.Result"/>, 424 if the change is applied here but lacks its
+    /// copies, 409 if the document's state forbids it, 410 if the document is deleted, 422 if the change itself is
+    /// wrong, 503 for any other refusal, and 500 if it may or may not be applied.</summary>
+    public static IResult ToHttpResult(this DocumentReceipt receipt) => receipt.Outcome switch
+    {
+        Outcome.Committed or Outcome.Acknowledged => TypedResults.Ok(receipt.Result),
+        Outcome.Refused => Problem(receipt.Refusal.ToString(), StatusOf(receipt.Refusal)),
+
+        // Clients take any 2xx for a success, and their retry handlers repeat 408, 429 and 5xx.
+        _ when receipt.HasResult => Problem(
+            "The change is applied on this replica, but too few others have confirmed it. It keeps replicating. "
+                + "Do not repeat it.",
+            Status424FailedDependency),
+        _ => Problem($"{receipt}. A retry could apply it twice.", Status500InternalServerError),
+    };
+
     /// <summary>Plain text, unless the request asks for problem details.</summary>
     internal static IResult TextError(string detail, int status) =>
         new ErrorResult(detail, status, TypedResults.Text(detail, statusCode: status));
@@ -67,7 +99,14 @@ public static partial class HttpResultExtensions
 
     private static int StatusOf(Refusal refusal) => refusal.Code switch
     {
-        RefusalCode.SessionExpired or RefusalCode.SequenceTooOld => Status410Gone,
+        RefusalCode.SessionExpired or RefusalCode.SequenceTooOld or RefusalCode.DocumentDeleted => Status410Gone,
+        RefusalCode.ConditionFailed or RefusalCode.TooFewRights or RefusalCode.CounterOutOfRange
+            or RefusalCode.RefusedByType or RefusalCode.ItemNotFound
+            or RefusalCode.MoveIntoItself => Status409Conflict,
+        RefusalCode.OperationMalformed or RefusalCode.OperationUnknown or RefusalCode.NeedsOrder
+            or RefusalCode.ChangeTooLarge or RefusalCode.TokenOfAnotherDocument or RefusalCode.TooFewMembers
+            or RefusalCode.DeltaInvalid or RefusalCode.DeltaForeign
+            or RefusalCode.DeltaTooLarge => Status422UnprocessableEntity,
         RefusalCode.RepeatDiffers or RefusalCode.EntryTooLarge or RefusalCode.NotSerializable
             or RefusalCode.InvalidCommand or RefusalCode.LeaseOff or RefusalCode.NoHistory
             or RefusalCode.NotSupportedByProtocol => Status422UnprocessableEntity,

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text.Json.Serialization;
 using CoreEngine.Model;
 
 namespace CoreEngine;
@@ -35,10 +36,13 @@ public sealed record ReplicaChange(IReadOnlyList<Peer> Add, IReadOnlyList<uint> 
 /// <param name="Outcome">Committed if it is complete, Refused if nothing changed, and Unknown if it has begun and has
 /// not finished.</param>
 /// <param name="Message">What was done, or the cause and the remedy.</param>
-public sealed record ReplicaChangeResult(Outcome Outcome, string Message)
+public sealed record ReplicaChangeResult(Outcome Outcome, string Message) : IJsonOnSerializing
 {
     /// <summary>Returns this result if the change is complete.</summary>
     /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
     public ReplicaChangeResult EnsureSuccess() =>
         Outcome == Outcome.Committed ? this : throw new InvalidOperationException($"{Outcome}: {Message}");
+
+    /// <summary>Keeps an endpoint from sending a failure as JSON with status 200.</summary>
+    void IJsonOnSerializing.OnSerializing() => _ = EnsureSuccess();
 }

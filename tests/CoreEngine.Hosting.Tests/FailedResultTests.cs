@@ -1,5 +1,7 @@
 using System;
 using System.Linq;
+using System.Net;
+using System.Net.Http;
 using System.Reflection;
 using System.Text.Json;
 using System.Threading.Tasks;
@@ -9,7 +11,10 @@ using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Transactions;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
@@ -79,6 +84,67 @@ public sealed class FailedResultTests
         Assert.All(
             [refused.ToHttpResult(), default(QueryResult<long>).ToHttpResult()],
             static it => Assert.Equal(503, Assert.IsAssignableFrom<IStatusCodeHttpResult>(it).StatusCode));
+    }
+
+    [Fact]
+    public async Task No_failed_result_that_an_endpoint_returns_has_status_200()
+    {
+        object[] results =
+        [
+            .. Failures.Select(static it => it.Result).Where(static it => it is not Refusal),
+            new DocumentReceipt { Outcome = Outcome.LocalOnly, Copies = 1 },
+            new DocumentReceipt { Outcome = Outcome.Unknown, Copies = 1 },
+            new DeliveryResult(DeliveryStatus.Unavailable),
+        ];
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRoutingCore();
+        await using WebApplication app = builder.Build();
+        app.MapGet("/{index}", (int index) => results[index]);
+        app.MapGet("/failed", static () => new Reading<long>(0, default, default, Cause));
+        app.MapGet("/done", static () => new DocumentReceipt { Outcome = Outcome.Acknowledged });
+        await app.StartAsync();
+        using var client = new HttpClient();
+
+        Assert.Equal(HttpStatusCode.OK, await StatusAsync("done"));
+        Assert.Equal(HttpStatusCode.InternalServerError, await StatusAsync("failed"));
+        for (int index = 0; index < results.Length; index++)
+        {
+            Assert.Equal((index, HttpStatusCode.InternalServerError), (index, await StatusAsync($"{index}")));
+        }
+
+        async Task<HttpStatusCode> StatusAsync(string path)
+        {
+            using HttpResponseMessage response = await client.GetAsync(
+                new Uri($"{app.Urls.Single()}/{path}"), HttpCompletionOption.ResponseHeadersRead);
+            return response.StatusCode;
+        }
+    }
+
+    [Fact]
+    public void Receipts_and_readings_have_a_status_for_each_outcome()
+    {
+        Refusal unmet = new(RefusalCode.ConditionFailed);
+        (int Status, IResult Result)[] cases =
+        [
+            (200, new DocumentReceipt { Outcome = Outcome.Acknowledged, Result = 7 }.ToHttpResult()),
+            (424, new DocumentReceipt { Outcome = Outcome.LocalOnly, Copies = 1 }.ToHttpResult()),
+            (424, new DocumentReceipt { Outcome = Outcome.Unknown, Copies = 1 }.ToHttpResult()),
+            (409, new DocumentReceipt { Outcome = Outcome.Refused, Refusal = unmet }.ToHttpResult()),
+            (503, new DocumentReceipt { Outcome = Outcome.Refused, Refusal = Cause }.ToHttpResult()),
+            (500, default(DocumentReceipt).ToHttpResult()),
+            (200, new Reading<long>(7, default, default, default).ToHttpResult()),
+            (404, new Reading<string>(null, default, default, default).ToHttpResult()),
+            (503, new Reading<long>(0, default, default, Cause).ToHttpResult()),
+            (503, default(Reading<long>).ToHttpResult()),
+            (204, new Receipt { Outcome = Outcome.Committed }.ToHttpResult()),
+            (503, new Receipt { Outcome = Outcome.Refused, Refusal = Cause }.ToHttpResult()),
+            (500, default(Receipt).ToHttpResult()),
+        ];
+        Assert.All(cases, static it => Assert.Equal(it.Status, ((IStatusCodeHttpResult)it.Result).StatusCode));
+        Assert.All(
+            cases.Where(static it => it.Status == 200),
+            static it => Assert.Equal(7L, ((IValueHttpResult)it.Result).Value));
     }
 
     [Fact]

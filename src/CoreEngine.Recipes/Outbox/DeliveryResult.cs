@@ -1,4 +1,5 @@
 using System;
+using System.Text.Json.Serialization;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -30,7 +31,7 @@ public enum DeliveryStatus
 /// <param name="Status">What happened.</param>
 /// <param name="Reason">The cause of a failure. Its first 256 characters are logged, and replicated with a parked
 /// effect.</param>
-public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reason = null)
+public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reason = null) : IJsonOnSerializing
 {
     /// <summary>Every effect was applied, now or earlier.</summary>
     public static DeliveryResult Applied => new(DeliveryStatus.Applied);
@@ -74,6 +75,9 @@ public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reas
     /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
     public DeliveryResult EnsureSuccess() =>
         Status == DeliveryStatus.Applied ? this : throw new InvalidOperationException($"{Status}: {Reason}", Error);
+
+    /// <summary>Keeps an endpoint from sending a failure as JSON with status 200.</summary>
+    void IJsonOnSerializing.OnSerializing() => _ = EnsureSuccess();
 
     internal static DeliveryResult Of(DeliveryStatus status, Exception error) =>
         new(status, Describe(error)) { Error = error };

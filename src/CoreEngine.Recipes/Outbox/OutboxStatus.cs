@@ -1,4 +1,5 @@
 using System;
+using System.Text.Json.Serialization;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -71,10 +72,13 @@ public sealed record ParkedEffect(string Id, string Key, ReadOnlyMemory<byte> Pa
 /// <param name="Status">Applied; Rejected if there is no such effect; or Refused or Unknown, after which the call can
 /// be repeated.</param>
 /// <param name="Error">The cause, unless the status is Applied.</param>
-public readonly record struct OutboxResult(CommandStatus Status, string? Error = null)
+public readonly record struct OutboxResult(CommandStatus Status, string? Error = null) : IJsonOnSerializing
 {
     /// <summary>Returns this result if the status is Applied.</summary>
     /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
     public OutboxResult EnsureSuccess() =>
         Status == CommandStatus.Applied ? this : throw new InvalidOperationException($"{Status}: {Error}");
+
+    /// <summary>Keeps an endpoint from sending a failure as JSON with status 200.</summary>
+    void IJsonOnSerializing.OnSerializing() => _ = EnsureSuccess();
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text.Json.Serialization;
 using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
@@ -65,7 +66,7 @@ public enum MapOutcome
 /// <param name="Outcome">What happened.</param>
 /// <param name="Map">The latest version that the call read linearizably.</param>
 /// <param name="Refusal">The reason, if the outcome is Refused or Stopped.</param>
-public sealed record MapResult(MapOutcome Outcome, RangeMap Map, StoreRefusal Refusal = default)
+public sealed record MapResult(MapOutcome Outcome, RangeMap Map, StoreRefusal Refusal = default) : IJsonOnSerializing
 {
     private readonly RangeMap _map = Map;
 
@@ -79,6 +80,9 @@ public sealed record MapResult(MapOutcome Outcome, RangeMap Map, StoreRefusal Re
     /// <summary>Returns this result if the outcome is Completed.</summary>
     /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
     public MapResult EnsureSuccess() => Outcome == MapOutcome.Completed ? this : throw Failure();
+
+    /// <summary>Keeps an endpoint from sending a failure as JSON with status 200.</summary>
+    void IJsonOnSerializing.OnSerializing() => _ = EnsureSuccess();
 
     /// <summary>Formats the outcome with the version and the reason.</summary>
     public override string ToString() =>

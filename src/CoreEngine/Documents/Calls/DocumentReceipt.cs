@@ -1,5 +1,6 @@
 using System;
 using System.Globalization;
+using System.Text.Json.Serialization;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Guarantees;
@@ -7,7 +8,7 @@ using CoreEngine.Model.Guarantees;
 namespace CoreEngine;
 
 /// <summary>The outcome of a change to a document.</summary>
-public readonly record struct DocumentReceipt
+public readonly record struct DocumentReceipt : IJsonOnSerializing
 {
     /// <summary>Acknowledged: the change is applied and has the required copies. Committed: it is ordered by
     /// <see cref="Document.CommitInOrderAsync"/>. LocalOnly: it is applied, but has too few copies so far. Refused: it
@@ -74,6 +75,9 @@ public readonly record struct DocumentReceipt
     /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
     public DocumentReceipt EnsureSuccess() =>
         Outcome is Outcome.Acknowledged or Outcome.Committed ? this : throw Failure();
+
+    /// <summary>Keeps an endpoint from sending a failure as JSON with status 200.</summary>
+    void IJsonOnSerializing.OnSerializing() => _ = EnsureSuccess();
 
     /// <summary>Describes the outcome, the event and the copies.</summary>
     public override string ToString() => Outcome switch

@@ -1,3 +1,5 @@
+using System.Collections.Generic;
+using System.Linq;
 using System.Threading.Tasks;
 
 namespace CoreEngine.CrdtBench;
@@ -6,6 +8,7 @@ namespace CoreEngine.CrdtBench;
 internal static class CopyRows
 {
     private const double RatioMin = 0.7;
+    private const int Rounds = 5;
 
     internal static async Task RunAsync(Report report, string directory)
     {
@@ -14,7 +17,15 @@ internal static class CopyRows
         report.Heading("Durable increments, three replicas", "default", "copies: 1");
         foreach (int inFlight in new[] { 256, 1024, 1 })
         {
-            (Cost one, Cost majority) = (await MeasureAsync(inFlight, 1), await MeasureAsync(inFlight, null));
+            // The median round, because the first measurement of all also waits for the JIT.
+            List<(Cost One, Cost Majority)> rounds = [];
+            while (rounds.Count < Rounds)
+            {
+                rounds.Add((await MeasureAsync(inFlight, 1), await MeasureAsync(inFlight, null)));
+            }
+
+            (Cost one, Cost majority) =
+                rounds.OrderBy(round => round.Majority.PerSecond / round.One.PerSecond).ElementAt(Rounds / 2);
             report.Ratio(
                 $"{inFlight:N0} in flight",
                 majority.PerSecond,

@@ -34,9 +34,13 @@ internal static class SignatureAudit
             _ = await NemesisCluster.CallAsync(replica, connection, ["SET", "audit", value]);
             RespReply reply = await NemesisCluster.CallAsync(replica, connection, ["CE.ADMIN", "PROOF"]);
             var proof = CommitProof.Parse(BytesOf(JsonNode.Parse(reply.String!)!));
+
+            // The server of an earlier release gives a proof without an outcome.
+            bool isValid = replica.Tool is null
+                ? proof.TryVerify(keys, out VerifiedCommit? commit, out string? error)
+                : proof.TryVerifyInclusion(keys, out commit, out error);
             Require(
-                proof.TryVerify(keys, out VerifiedCommit? commit, out string? error)
-                    && commit.Command.Span.EndsWith(Encoding.ASCII.GetBytes(value)),
+                isValid && commit!.Command.Span.EndsWith(Encoding.ASCII.GetBytes(value)),
                 $"{value} cannot prove its last write: {error}");
             JsonArray evidence = (await AdminAsync("EVIDENCE"))["evidence"]!.AsArray();
             Require(

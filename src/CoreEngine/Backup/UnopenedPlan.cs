@@ -47,6 +47,8 @@ internal sealed class UnopenedPlan(StoredItems stored, bool allowStale)
         Task caughtUp = _documents.CatchUpAsync(timeout.Token);
         while (await Task.WhenAny(caughtUp, Ambient.Delay(NudgeMs, token)).ConfigureAwait(false) != caughtUp)
         {
+            token.ThrowIfCancellationRequested();
+
             // This opens it on the peers too.
             _ = await stored.ListAsync(Peers, token).ConfigureAwait(false);
         }

@@ -27,6 +27,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
+    [InlineData(506400227)] // A host stops while its backup waits for the control group.
     public Task A_simulated_site_loses_nothing_and_ends_healthy(int seed) => SimulateAsync(seed);
 
     [Theory]

@@ -73,6 +73,8 @@ internal sealed class Clients(IDeployment deployment)
     internal void LoseDisk(int disk) =>
         Forget(_writes.Where(it => it.Value.OnlyDisk == disk).Select(static it => it.Key));
 
+    internal void ForgetCached() => (deployment as HostedDeployment)?.LastUncached = _last;
+
     internal void ForgetSince(DateTimeOffset time, Parts part) =>
         Forget(_writes.Where(it => it.Value.Part == part && it.Value.At >= time).Select(static it => it.Key));
 

@@ -42,10 +42,11 @@ internal static class FarmPart
         return (await LimiterOf(host).AcquireAsync($"{number}", 1, token)).IsAcquired;
     }
 
-    internal static async Task<bool> HasAsync(IServiceProvider host, int number, CancellationToken token)
+    /// <param name="isCached">False if a restore or a forced recovery has emptied the cache since the write.</param>
+    internal static async Task<bool> HasAsync(IServiceProvider host, int number, bool isCached, CancellationToken token)
     {
         HybridCache cache = host.GetRequiredService<HybridCache>();
-        return await cache.GetOrCreateAsync<bool>($"kept/{number}", _ => default, Peek, null, token)
+        return (!isCached || await cache.GetOrCreateAsync<bool>($"kept/{number}", _ => default, Peek, null, token))
             && !await cache.GetOrCreateAsync<bool>($"removed/{number}", _ => default, Peek, null, token)
             && LimiterOf(host).GetStatistics($"{number}")!.CurrentAvailablePermits == 0;
     }

@@ -79,6 +79,9 @@ internal sealed class HostedDeployment : IDeployment
     /// <summary>When the first replica began to close the tenant.</summary>
     internal DateTimeOffset ClosedAt { get; private set; }
 
+    /// <summary>The last write before a restore or a forced recovery, which empty the hybrid cache.</summary>
+    internal int LastUncached { get; set; }
+
     /// <summary>The tenant is the only group, and has not formed on any running replica.</summary>
     internal bool IsUnformed =>
         Parts == Parts.Tenant && !_running.Keys.Any(id => Get<Engine>(id).Host.Roster.HasGroups);
@@ -199,7 +202,8 @@ internal sealed class HostedDeployment : IDeployment
             case Parts.Cache:
                 return await FindAsync(numbers, it => Get<IDistributedCache>(id).GetAsync($"{it}", token));
             case Parts.Farm:
-                return await FindAsync(numbers, async it => await FarmPart.HasAsync(Hosts[id], it, token) ? [] : null);
+                return await FindAsync(
+                    numbers, async it => await FarmPart.HasAsync(Hosts[id], it, it > LastUncached, token) ? [] : null);
             case Parts.Remote:
                 return await _remote!.ReadAsync(Hosts.Group<Marks>(id), token);
             case Parts.Rooms:

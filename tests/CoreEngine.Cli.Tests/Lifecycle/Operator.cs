@@ -361,6 +361,7 @@ internal sealed class Operator(Site site, Random random)
 
         // The reply has asked to open the closed group, and to repeat the command.
         site.Require(isRecovered || (wasClosed && await RecoverAsync()), "the recovery fails");
+        site.Clients.ForgetCached();
         await site.StartAsync(order[2]);
         await RequireOutsideAsync(order[2]);
         await site.WipeAsync([order[2]]);
@@ -414,5 +415,9 @@ internal sealed class Operator(Site site, Random random)
         site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
         site.Backup = file;
         await site.RestoreAsync(site.Wanted);
+
+        // Two replicas may both empty the cache, and the second then removes the first new entries too.
+        await site.ReachAsync(HealthStatus.Healthy);
+        site.Clients.ForgetCached();
     }
 }

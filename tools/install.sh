@@ -82,6 +82,9 @@ want_test_tools() {
     want "the key interoperability tests are skipped" openssl:openssl
     want "the tests with Yjs and with a gRPC client are skipped" node:nodejs npm:npm
     ! has npm || install_npm tests/grpc-client || stop "npm could not install the gRPC client"
+    want "the test with gRPC for Python is skipped" protoc:protobuf-compiler protoc-gen-go:protoc-gen-go \
+        grpc_python_plugin:protobuf-compiler-grpc /usr/lib/python3/dist-packages/grpc:python3-grpcio \
+        /usr/lib/python3/dist-packages/google/protobuf:python3-protobuf
     want_nemesis_tools
     want_fuzzer
 }

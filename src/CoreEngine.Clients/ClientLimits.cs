@@ -24,8 +24,17 @@ internal static class ClientLimits
     /// <summary>What a replica holds for one connection, in calls and unsent replies.</summary>
     internal const int ConnectionBytesMax = 32 * MiB;
 
-    /// <summary>Counted for each call, beside its message.</summary>
+    /// <summary>Each of a replica's two reserves, for small and for urgent calls, and one connection's part of it.
+    /// </summary>
+    internal const int ReserveBytes = 8 * MiB;
+    internal const int ConnectionReserveBytesMax = MiB / 4;
+
+    /// <summary>A call or reply that may use a reserve.</summary>
+    internal const int SmallBytesMax = 16 * 1024;
+
+    /// <summary>Counted for each call, beside its message. A unary call also has an HTTP/2 stream.</summary>
     internal const int CallOverheadBytes = 1024;
+    internal const int UnaryOverheadBytes = 4 * 1024;
 
     /// <summary>All unfinished calls of a client.</summary>
     internal const int QueuedCallsMax = 16_384;

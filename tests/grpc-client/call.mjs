@@ -10,6 +10,7 @@ const { Replica } = grpc.loadPackageDefinition(loader.loadSync(proto, { enums: S
 const replica = new Replica(address, grpc.credentials.createSsl(...pem.map((file) => readFileSync(file))), {
   "grpc.ssl_target_name_override": name,
   "grpc.enable_http_proxy": 0,
+  "grpc.max_receive_message_length": 5 * 1024 * 1024,
 });
 const call = (kind, method, values, rest) =>
   promisify(replica[kind]).call(replica, {
@@ -29,8 +30,8 @@ const commands = [
 ];
 const read = await call("Query", "Find", { Key: "k" }, { token: commands[0].token });
 const thrown = await call("Query", "Require", { Key: "none" }).catch((error) => grpc.status[error.code]);
+const largest = (await call("Query", "Padding", { Length: 4 * 1024 * 1024 - 3 })).result.length;
 const describe = (it) => `${it.outcome} ${it.error ? it.error.split(":")[0] : JSON.parse(it.result)}`;
-console.log(
-  JSON.stringify({ results: [...commands.map(describe), JSON.parse(read.result), thrown], guarantee: read.guarantee }),
-);
+const results = [...commands.map(describe), JSON.parse(read.result), thrown];
+console.log(JSON.stringify({ results, guarantee: read.guarantee, largest }));
 replica.close();

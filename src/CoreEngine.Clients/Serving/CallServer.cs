@@ -19,7 +19,8 @@ internal sealed class CallServer : ICallServer, IDisposable
     /// <summary>The clients' part of the replica's memory budget.</summary>
     private const int BudgetParts = 8;
 
-    /// <summary>A client closes its stream once it has moved. One that is frozen must not hold a stop up.</summary>
+    /// <summary>A client closes its stream once it has all its replies. It gets this long after the last was sent.
+    /// </summary>
     private static readonly TimeSpan MoveWait = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan DrainWait = TimeSpan.FromSeconds(5);
 
@@ -30,7 +31,6 @@ internal sealed class CallServer : ICallServer, IDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<long, ClientSession> _sessions = new();
     private long _lastSession;
-    private int _running;
 
     internal CallServer(Engine engine, Dictionary<string, IServedService> services, ServiceMonitor monitor)
     {
@@ -40,18 +40,18 @@ internal sealed class CallServer : ICallServer, IDisposable
         _telemetry = new($"{engine.Replica}", () => _sessions.Count);
     }
 
-    internal ReplicaCondition Condition { get; }
+    public ReplicaBudget Budget { get; }
 
-    internal CallBudget Budget { get; }
+    internal ReplicaCondition Condition { get; }
 
     internal CancellationToken Stopping { get; }
 
     internal int Clients => _sessions.Count;
 
-    public async Task ServeAsync(IMessageStream<Replies, Calls> stream)
+    public async Task ServeAsync(IMessageStream<Replies, Calls> stream, ConnectionBudget budget)
     {
         long id = Interlocked.Increment(ref _lastSession);
-        using ClientSession session = _sessions[id] = new(this, stream);
+        using ClientSession session = _sessions[id] = new(this, stream, budget);
         bool isFull = _sessions.Count > ClientLimits.ClientsMax;
         if (isFull)
         {
@@ -62,18 +62,15 @@ internal sealed class CallServer : ICallServer, IDisposable
         _ = _sessions.TryRemove(id, out _);
     }
 
-    public async Task<Reply> ServeAsync(Call call, CancellationToken token)
+    public async Task<Reply> ServeAsync(Call call, CallBudget budget, CancellationToken token)
     {
         // A probe takes a second without a quorum, which the call would add to its own wait.
         Task renewal = Condition.RenewAsync();
         await (Condition.State.Declines is "" ? Task.CompletedTask : renewal).ConfigureAwait(false);
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(token, call.IsWatch ? Stopping : default);
-        var budget = new CallBudget(ClientLimits.ConnectionBytesMax, Budget);
         Reply reply = Condition.State.Declines is [_, ..] cause ? Decline(call, cause)
-            : !budget.TryTake(call.CalculateSize() + ClientLimits.CallOverheadBytes) ? Decline(call, GrpcService.Busy)
-            : await RunAsync(call, budget, ended.Token).ConfigureAwait(false);
-        budget.Close();
-        return reply;
+            : call.IsWatch ? await WatchAsync(call, budget, token).ConfigureAwait(false)
+            : await RunAsync(call, budget, token).ConfigureAwait(false);
+        return budget.TryHoldReply(call, reply.CalculateSize()) ? reply : new() { Declined = GrpcService.Busy };
     }
 
     public void Dispose()
@@ -82,9 +79,9 @@ internal sealed class CallServer : ICallServer, IDisposable
         _stopping.Dispose();
     }
 
-    internal Reply Decline(Call call, string cause)
+    public Reply Decline(Call call, string cause)
     {
-        if (cause == GrpcService.Busy && Budget.IsFull)
+        if (cause == GrpcService.Busy && Budget.IsNearlyFull)
         {
             _monitor.Warn("declines calls, because its clients have used up their part of the memory budget");
         }
@@ -97,7 +94,6 @@ internal sealed class CallServer : ICallServer, IDisposable
     internal async Task<Reply> RunAsync(Call call, CallBudget budget, CancellationToken token)
     {
         using Activity? span = CallTelemetry.StartServing(call);
-        _ = Interlocked.Increment(ref _running);
         Reply? reply;
         try
         {
@@ -115,11 +111,11 @@ internal sealed class CallServer : ICallServer, IDisposable
             reply = new() { Failure = Failure.Of(error) };
         }
 
-        _ = Interlocked.Decrement(ref _running);
         return Counted(call, reply ?? NotDeployed(call), span);
     }
 
-    /// <summary>Tells the clients to move, and waits for the calls that have been taken.</summary>
+    /// <summary>Tells the clients to move, and waits until they have the replies to the calls that were taken.
+    /// </summary>
     internal async Task DrainAsync()
     {
         Condition.Stop();
@@ -129,7 +125,16 @@ internal sealed class CallServer : ICallServer, IDisposable
             session.Flush();
         }
 
-        for (long start = Ambient.Time.GetTimestamp(); MustWait(Ambient.Time.GetElapsedTime(start));)
+        // A call holds bytes until its reply has been sent.
+        long start = Ambient.Time.GetTimestamp();
+        while (Budget.Used > 0 && Ambient.Time.GetElapsedTime(start) < DrainWait)
+        {
+            await Ambient.Delay(10).ConfigureAwait(false);
+        }
+
+        // An abort discards the replies that are still on their way.
+        start = Ambient.Time.GetTimestamp();
+        while (!_sessions.IsEmpty && Ambient.Time.GetElapsedTime(start) < MoveWait)
         {
             await Ambient.Delay(10).ConfigureAwait(false);
         }
@@ -138,9 +143,17 @@ internal sealed class CallServer : ICallServer, IDisposable
         {
             session.Abort();
         }
+    }
 
-        bool MustWait(TimeSpan waited) =>
-            Volatile.Read(ref _running) > 0 ? waited < DrainWait : !_sessions.IsEmpty && waited < MoveWait;
+    private async Task<Reply> WatchAsync(Call call, CallBudget budget, CancellationToken token)
+    {
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(token, Stopping);
+        Reply reply = budget.Connection.BeginWatch()
+            && budget.TryHoldWatch(call.CalculateSize() + ClientLimits.UnaryOverheadBytes)
+            ? await RunAsync(call, budget, ended.Token).ConfigureAwait(false)
+            : Decline(call, GrpcService.Busy);
+        budget.Connection.EndWatch();
+        return reply;
     }
 
     /// <summary>The dictionary's own ToArray is atomic. OrderBy alone would count first and copy later.</summary>

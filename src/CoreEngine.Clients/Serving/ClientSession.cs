@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Transport;
@@ -11,14 +12,18 @@ namespace CoreEngine.Clients.Serving;
 /// <summary>One client's stream on a replica. It never waits for the client: what does not fit is declined.</summary>
 internal sealed class ClientSession : IDisposable
 {
-    /// <summary>A larger reply is a read's, which the client can ask for again.</summary>
-    private const int SmallReplyBytes = 80 * 1024;
     private const int CallsMax = ClientLimits.CallsMax + ClientLimits.UrgentCallsMax;
+
+    /// <summary>The sender's lanes. A renewal of a lease waits behind neither large replies nor many small ones.
+    /// </summary>
+    private const int LockLane = 0;
+    private const int SmallLane = 1;
+    private const int LargeLane = 2;
 
     private readonly CallServer _server;
     private readonly IMessageStream<Replies, Calls> _stream;
-    private readonly CallBudget _budget;
-    private readonly BatchSender<Reply> _sender;
+    private readonly ConnectionBudget _budget;
+    private readonly BatchSender<(Reply, CallBudget)> _sender;
     private readonly CancellationTokenSource _ended = new();
     private readonly CancellationToken _end;
 
@@ -36,11 +41,10 @@ internal sealed class ClientSession : IDisposable
     private long _receivedMs = Ambient.TickCount;
     private long _sendingSinceMs = long.MaxValue;
 
-    internal ClientSession(CallServer server, IMessageStream<Replies, Calls> stream)
+    internal ClientSession(CallServer server, IMessageStream<Replies, Calls> stream, ConnectionBudget budget)
     {
-        (_server, _stream, _end) = (server, stream, _ended.Token);
-        _budget = new(ClientLimits.ConnectionBytesMax, server.Budget);
-        _sender = new(SendAsync);
+        (_server, _stream, _budget, _end) = (server, stream, budget, _ended.Token);
+        _sender = new(SendAsync, LargeLane + 1);
     }
 
     public void Dispose() => _ended.Dispose();
@@ -84,7 +88,6 @@ internal sealed class ClientSession : IDisposable
             _isOver = true;
         }
 
-        _budget.Close();
         await _ended.CancelAsync().ConfigureAwait(false);
         await _sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -108,6 +111,13 @@ internal sealed class ClientSession : IDisposable
         ReadBatch? reads = null;
         foreach (Call call in batch.Calls_)
         {
+            // A client that keeps its limits has no more replies outstanding than this.
+            if (Volatile.Read(ref _unsent) > 2 * (CallsMax + ClientLimits.WatchesMax))
+            {
+                reads?.Leave();
+                throw new InvalidOperationException("The client sends calls, and does not read their replies.");
+            }
+
             if (call.HasCancel)
             {
                 Cancel(call.Id);
@@ -138,22 +148,17 @@ internal sealed class ClientSession : IDisposable
         }
     }
 
+    [SuppressMessage("Reliability", "CA2000", Justification = "the send of the reply disposes the budget")]
     private void Start(Call call, string declines, ReadBatch? reads)
     {
-        int bytes = call.CalculateSize() + ClientLimits.CallOverheadBytes;
+        var budget = new CallBudget(_budget);
         CancellationTokenSource? watch = null;
         lock (_gate)
         {
-            // A client that keeps its limits has no more replies outstanding than this.
-            if (_unsent > 2 * (CallsMax + ClientLimits.WatchesMax))
-            {
-                throw new InvalidOperationException("The client sends calls, and does not read their replies.");
-            }
-
             bool hasSlot = call.IsWatch
                 ? _watches.Count < ClientLimits.WatchesMax && !_watches.ContainsKey(call.Id)
                 : _calls < CallsMax;
-            declines = declines is not "" || (hasSlot && _budget.TryTake(bytes)) ? declines : GrpcService.Busy;
+            declines = declines is not "" || (hasSlot && TryHold(call, budget)) ? declines : GrpcService.Busy;
             if (declines is "" && call.IsWatch)
             {
                 _watches[call.Id] = watch = CancellationTokenSource.CreateLinkedTokenSource(_end, _server.Stopping);
@@ -164,17 +169,24 @@ internal sealed class ClientSession : IDisposable
 
         if (declines is "")
         {
-            _ = RunAsync(call, bytes, watch, reads);
+            _ = RunAsync(call, budget, watch, reads);
             return;
         }
 
-        Enqueue(call, _server.Decline(call, declines));
+        Enqueue(call, _server.Decline(call, declines), budget);
         reads?.Leave();
     }
 
-    private async Task RunAsync(Call call, int bytes, CancellationTokenSource? watch, ReadBatch? reads)
+    private static bool TryHold(Call call, CallBudget budget)
     {
-        Reply reply = await _server.RunAsync(call, _budget, watch?.Token ?? _end).ConfigureAwait(false);
+        int bytes = call.CalculateSize() + ClientLimits.CallOverheadBytes;
+        BudgetPool reserve = call.Lock is null ? BudgetPool.Small : BudgetPool.Urgent;
+        return call.IsWatch ? budget.TryHoldWatch(bytes, reserve) : budget.TryHoldRequest(bytes, reserve);
+    }
+
+    private async Task RunAsync(Call call, CallBudget budget, CancellationTokenSource? watch, ReadBatch? reads)
+    {
+        Reply reply = await _server.RunAsync(call, budget, watch?.Token ?? _end).ConfigureAwait(false);
         lock (_gate)
         {
             _calls -= watch is null ? 1 : 0;
@@ -182,29 +194,29 @@ internal sealed class ClientSession : IDisposable
             watch?.Dispose();
         }
 
-        _budget.Return(bytes);
-        Enqueue(call, reply, waits: reads is not null);
+        Enqueue(call, reply, budget, waits: reads is not null);
         reads?.Leave();
     }
 
-    private void Enqueue(Call call, Reply reply, bool waits = false)
+    private void Enqueue(Call call, Reply reply, CallBudget budget, bool waits = false)
     {
         int bytes = reply.CalculateSize();
-        if (_budget.TryTake(bytes, isForced: bytes <= SmallReplyBytes || call.Command is not null))
+        if (!budget.TryHoldReply(call, bytes))
         {
-            _ = Interlocked.Increment(ref _unsent);
-            _sender.Add(reply, bytes, waits);
+            Enqueue(call, new() { Id = call.Id, Declined = GrpcService.Busy }, budget);
+            return;
         }
-        else if (!reply.HasDeclined)
-        {
-            Enqueue(call, new() { Id = call.Id, Declined = GrpcService.Busy });
-        }
+
+        int lane = bytes > ClientLimits.SmallBytesMax ? LargeLane : call.Lock is null ? SmallLane : LockLane;
+        _ = Interlocked.Increment(ref _unsent);
+        _sender.Add((reply, budget), bytes, waits, lane);
     }
 
-    private async Task SendAsync(List<Reply> replies, long bytes)
+    private async Task SendAsync(List<(Reply Reply, CallBudget Budget)> replies, long bytes)
     {
         ReplicaState state = _server.Condition.State;
-        var batch = new Replies { Replies_ = { replies }, ClockMs = Ambient.TickCount };
+        var batch = new Replies { Replies_ = { replies.ConvertAll(static it => it.Reply) } };
+        batch.ClockMs = Ambient.TickCount;
         if (!ReferenceEquals(state, _told))
         {
             batch.State = _refusal is null ? state : new() { Cluster = state.Cluster, Declines = _refusal };
@@ -229,12 +241,12 @@ internal sealed class ClientSession : IDisposable
 
         Volatile.Write(ref _sendingSinceMs, long.MaxValue);
         _ = Interlocked.Add(ref _unsent, -replies.Count);
-        _budget.Return(bytes);
+        replies.ForEach(static it => it.Budget.Dispose());
     }
 
     /// <summary>Reads of one cache that came together. They share a read of the group but resume one by one, so each
     /// few replies would otherwise take a send of their own.</summary>
-    private sealed class ReadBatch(string service, BatchSender<Reply> sender)
+    private sealed class ReadBatch(string service, BatchSender<(Reply, CallBudget)> sender)
     {
         /// <summary>The reads without a reply, and the loop that starts them.</summary>
         private int _open = 1;

@@ -1,5 +1,7 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Threading;
@@ -21,6 +23,10 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
     : IServedService
 {
     private readonly IGroup<IStateMachine> _machine = group.As<IStateMachine>();
+
+    /// <summary>The size of each method's last result. A query is not run if such a result would be dropped.</summary>
+    private readonly Dictionary<string, StrongBox<int>> _resultBytes =
+        methods.ToDictionary(static it => it.Key, static _ => new StrongBox<int>());
 
     public Group Group => group;
 
@@ -90,26 +96,25 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget, CancellationToken token) =>
         call.Query is not { } query
             ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default))
-        : query.HasUnless ? WatchAsync(method.BindQuery(arguments), query.Unless, budget, token)
-        : QueryAsync(method.BindQuery(arguments), LevelOf(query), budget, token);
+        : query.HasUnless ? WatchAsync(Bind(call, method, arguments, budget), query.Unless, budget, token)
+        : QueryAsync(Bind(call, method, arguments, budget), LevelOf(query), token);
 
     private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal) =>
         ReplyOf(await proposal.ConfigureAwait(false));
 
-    private async Task<Reply> QueryAsync(
-        Func<IStateMachine, byte[]> run, Read level, CallBudget budget, CancellationToken token) =>
-        ReplyOf(await ReadAsync(run, level, budget, token).ConfigureAwait(false));
+    private async Task<Reply> QueryAsync(Func<IStateMachine, byte[]?> run, Read level, CancellationToken token) =>
+        ReplyOf(await _machine.QueryAsync(run, level, token).ConfigureAwait(false));
 
     /// <summary>Repeats the query when commands were applied, until its result is not the one that the client has,
     /// or is no longer known to be current.</summary>
     private async Task<Reply> WatchAsync(
-        Func<IStateMachine, byte[]> run, ByteString known, CallBudget budget, CancellationToken token)
+        Func<IStateMachine, byte[]?> run, ByteString known, CallBudget budget, CancellationToken token)
     {
         for ((LiveLevel levels, SessionToken seen) = (new(), default); ;)
         {
             (ulong index, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
             Read level = levels.After(seen);
-            QueryResult<byte[]?> result = await ReadAsync(run, level, budget, default).ConfigureAwait(false);
+            QueryResult<byte[]?> result = await _machine.QueryAsync(run, level, default).ConfigureAwait(false);
             TimeSpan pause = AppliedSignal.PauseAfter(start);
             if (!result.IsGranted || result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
             {
@@ -119,6 +124,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
             }
 
             (seen, result) = (result.Point.Token, default);
+            budget.DropResult();
             await Ambient.Delay(pause, token).ConfigureAwait(false);
             if (await applied.WaitWhileCurrentAsync(group, index, token).ConfigureAwait(false) is
                 { Code: not RefusalCode.None } refusal)
@@ -128,33 +134,29 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         }
     }
 
-    /// <summary>One turn can run a thousand queries, so each result counts from when it is made.</summary>
-    /// <returns>A granted result without a value if the budget is used up.</returns>
-    private async ValueTask<QueryResult<byte[]?>> ReadAsync(
-        Func<IStateMachine, byte[]> run, Read level, CallBudget budget, CancellationToken token)
+    /// <returns>A query whose result is null if the budget has no room for it.</returns>
+    private Func<IStateMachine, byte[]?> Bind(
+        Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget)
     {
-        int taken = 0;
-        try
+        (Func<IStateMachine, byte[]> run, StrongBox<int> last) =
+            (method.BindQuery(arguments), _resultBytes[call.Method]);
+        return machine =>
         {
-            return await _machine.QueryAsync(Run, level, token).ConfigureAwait(false);
-        }
-        finally
-        {
-            budget.Return(taken);
-        }
+            if (!budget.HasRoomForResult(last.Value))
+            {
+                return null;
+            }
 
-        byte[]? Run(IStateMachine machine)
-        {
-            byte[]? json = budget.IsFull ? null : run(machine);
-            if (json?.Length > ClientLimits.ResultBytesMax)
+            byte[] json = run(machine);
+            last.Value = json.Length;
+            if (json.Length > ClientLimits.ResultBytesMax)
             {
                 throw new InvalidOperationException(
                     $"The query's result has {json.Length} bytes, and a client gets at most "
                     + $"{ClientLimits.ResultBytesMax}. Return it in pages.");
             }
 
-            taken += json is not null && budget.TryTake(json.Length, isForced: true) ? json.Length : 0;
-            return json;
-        }
+            return budget.TryHoldResult(json.Length) ? json : null;
+        };
     }
 }

@@ -4,8 +4,12 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Clients.Serving;
+using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport.Tls;
+using Grpc.AspNetCore.Server;
+using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -24,7 +28,7 @@ namespace CoreEngine.Clients.Transport;
 /// </summary>
 /// <remarks>It runs without a host, which would take over the signals and count each stream as a slow request.
 /// </remarks>
-internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline)
+internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline, ICallServer server)
     : IHttpApplication<HttpContext>, IAsyncDisposable
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
@@ -33,7 +37,9 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline)
     public HttpContext CreateContext(IFeatureCollection contextFeatures) =>
         new DefaultHttpContext(contextFeatures) { RequestServices = app.Services };
 
-    public Task ProcessRequestAsync(HttpContext context) => pipeline(context);
+    public Task ProcessRequestAsync(HttpContext context) => context.Request.Path.Value == Replica.Connect.FullName
+        ? pipeline(context)
+        : UnaryTransfer.RunAsync(context, pipeline, server);
 
     public void DisposeContext(HttpContext context, Exception? exception)
     {
@@ -50,15 +56,19 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline)
     {
         WebApplicationBuilder builder =
             WebApplication.CreateEmptyBuilder(new() { ContentRootPath = AppContext.BaseDirectory });
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Configure(kestrel, options));
-        builder.Services.AddSingleton(new GrpcService(server)).AddGrpc(static grpc =>
-            (grpc.MaxReceiveMessageSize, grpc.CompressionProviders) = (ClientLimits.MessageBytesMax, []));
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Configure(kestrel, options, server.Budget));
+        var service = new GrpcService(server);
+        builder.Services.AddSingleton(service).AddSingleton<IServiceMethodProvider<GrpcService>>(service)
+            .AddGrpc(static grpc => grpc.MaxReceiveMessageSize = ClientLimits.MessageBytesMax);
+
+        // A compressed message could have any size. gRPC fills an empty list with its defaults, so this comes last.
+        builder.Services.PostConfigure<GrpcServiceOptions>(static grpc => grpc.CompressionProviders.Clear());
         builder.Logging.SetMinimumLevel(LogLevel.Warning).Services
             .AddSingleton<ILoggerProvider>(_ => new Warnings(options.Loggers));
         WebApplication app = builder.Build();
         IApplicationBuilder routes = new ApplicationBuilder(app.Services).UseRouting()
             .UseEndpoints(static endpoints => endpoints.MapGrpcService<GrpcService>());
-        var listener = new GrpcListener(app, routes.Build());
+        var listener = new GrpcListener(app, routes.Build(), server);
         try
         {
             await app.Services.GetRequiredService<IServer>().StartAsync(listener, default).ConfigureAwait(false);
@@ -74,17 +84,25 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline)
         }
     }
 
-    private static void Configure(KestrelServerOptions kestrel, PortOptions options)
+    private static void Configure(KestrelServerOptions kestrel, PortOptions options, ReplicaBudget budget)
     {
         kestrel.AddServerHeader = false;
 
         // A client that moves has two connections for a moment.
         kestrel.Limits.MaxConcurrentConnections = 2 * ClientLimits.ClientsMax;
+
+        // Further calls wait in the caller's channel, so the queries that wait must not be able to take all streams.
+        kestrel.Limits.Http2.MaxStreamsPerConnection = ClientLimits.WatchesMax + ClientLimits.CallsMax;
         kestrel.Limits.Http2.KeepAlivePingDelay = ClientLimits.SilenceMax;
         kestrel.Limits.Http2.KeepAlivePingTimeout = ClientLimits.SilenceMax;
         kestrel.Listen(options.Address, listen =>
         {
             listen.Protocols = HttpProtocols.Http2;
+            listen.Use(next => connection =>
+            {
+                connection.Features.Set(new ConnectionBudget(budget));
+                return next(connection);
+            });
             if (options.Credentials is not null)
             {
                 listen.Use(LimitAge);

@@ -1,21 +1,25 @@
 using System;
 using System.Threading.Tasks;
+using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting;
+using CoreEngine.IO;
+using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace CoreEngine.Clients.Transport;
 
 /// <summary>Hands gRPC's calls to the replica. The unary ones are for other languages, so they spell out more.
 /// </summary>
-internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase
+internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, IServiceMethodProvider<GrpcService>
 {
     internal const string Busy = "the replica holds too many calls or replies of its clients";
 
-    public override Task Connect(
-        IAsyncStreamReader<Calls> requestStream,
-        IServerStreamWriter<Replies> responseStream,
-        ServerCallContext context) => server.ServeAsync(new ServerStream(requestStream, responseStream, context));
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<GrpcService> context) =>
+        context.AddDuplexStreamingMethod(
+            Replica.Connect, [], (_, input, output, call) => ServeAsync(input, output, call.GetHttpContext()));
 
     public override async Task<CommandReply> Command(CommandRequest request, ServerCallContext context)
     {
@@ -35,11 +39,23 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase
         return reply;
     }
 
+    private Task ServeAsync(IAsyncStreamReader<Calls> input, IServerStreamWriter<Replies> output, HttpContext context)
+    {
+        ConnectionBudget budget = context.Features.GetRequiredFeature<ConnectionBudget>();
+        return server.ServeAsync(new ServerStream(input, output, context, budget), budget);
+    }
+
     private async Task<Reply> ServeAsync(Call call, string group, ServerCallContext context)
     {
+        CallBudget budget = UnaryTransfer.Received(context.GetHttpContext());
+        if (call.FindMistake() is { } mistake)
+        {
+            throw new RpcException(new(StatusCode.InvalidArgument, mistake));
+        }
+
         call.Service = Call.NameOf(new(ServiceKind.Group, group));
         call.Trace = context.RequestHeaders.GetValue("traceparent") ?? "";
-        Reply reply = await server.ServeAsync(call, context.CancellationToken).ConfigureAwait(false);
+        Reply reply = await server.ServeAsync(call, budget, context.CancellationToken).ConfigureAwait(false);
         StatusCode code = reply switch
         {
             { HasDeclined: true } => reply.Declined == Busy ? StatusCode.ResourceExhausted : StatusCode.Unavailable,
@@ -51,14 +67,28 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase
     }
 
     private sealed class ServerStream(
-        IAsyncStreamReader<Calls> input, IServerStreamWriter<Replies> output, ServerCallContext context)
-        : IMessageStream<Replies, Calls>
+        IAsyncStreamReader<Calls> input,
+        IServerStreamWriter<Replies> output,
+        HttpContext context,
+        ConnectionBudget budget) : IMessageStream<Replies, Calls>
     {
         public Task SendAsync(Replies message) => output.WriteAsync(message);
 
-        public async Task<Calls?> ReceiveAsync() =>
-            await input.MoveNext(default).ConfigureAwait(false) ? input.Current : null;
+        /// <summary>A batch counts while it arrives. It cannot be declined before that, so a large one stays in the
+        /// client's socket while the replica has no memory at all.</summary>
+        public async Task<Calls?> ReceiveAsync()
+        {
+            int bytes = await GrpcFraming.PeekLengthAsync(context).ConfigureAwait(false);
+            while (bytes > ClientLimits.MiB && budget.Replica.Free(BudgetPool.Shared) <= 0)
+            {
+                await Ambient.Delay(10, context.RequestAborted).ConfigureAwait(false);
+            }
 
-        public void Abort() => context.GetHttpContext().Abort();
+            using var batch = new CallBudget(budget);
+            batch.HoldRequest(bytes);
+            return await input.MoveNext(default).ConfigureAwait(false) ? input.Current : null;
+        }
+
+        public void Abort() => context.Abort();
     }
 }

@@ -2,6 +2,7 @@ using System;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
@@ -31,11 +32,17 @@ internal sealed record PortOptions(
 /// <summary>The replica behind a port.</summary>
 internal interface ICallServer
 {
+    ReplicaBudget Budget { get; }
+
     /// <summary>Serves one client until its stream has ended.</summary>
-    Task ServeAsync(IMessageStream<Replies, Calls> stream);
+    Task ServeAsync(IMessageStream<Replies, Calls> stream, ConnectionBudget budget);
 
     /// <summary>Serves a call that came alone.</summary>
-    Task<Reply> ServeAsync(Call call, CancellationToken token);
+    /// <param name="budget">Holds the request. The caller disposes it once the reply has been sent.</param>
+    Task<Reply> ServeAsync(Call call, CallBudget budget, CancellationToken token);
+
+    /// <summary>Counts a call that is not taken, and makes its reply.</summary>
+    Reply Decline(Call call, string cause);
 }
 
 /// <summary>One send and one receive may be in flight at a time. Both throw once the stream is broken.</summary>

@@ -40,7 +40,7 @@ public sealed class DrainTests
         async Task ConnectAndLeaveAsync()
         {
             SilentStream[] streams = [.. Enumerable.Range(0, 200).Select(static _ => new SilentStream())];
-            Task[] sessions = [.. streams.Select(server.ServeAsync)];
+            Task[] sessions = [.. streams.Select(it => server.ServeAsync(it, new(server.Budget)))];
             Array.ForEach(streams, static it => it.Abort());
             await Task.WhenAll(sessions);
         }

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Clients;
+using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Model;
@@ -307,7 +308,8 @@ public sealed class FailoverTests
             Call? call = null;
             if (Record.Exception(() => call = Call.Parser.ParseFrom(bytes)) is null)
             {
-                _ = kinds.Add((await site.ServerOf(1).ServeAsync(call!, default)).BodyCase);
+                using var budget = new CallBudget(new(site.ServerOf(1).Budget));
+                _ = kinds.Add((await site.ServerOf(1).ServeAsync(call!, budget, default)).BodyCase);
             }
         }
 

@@ -25,6 +25,7 @@ public sealed class GrpcTests
 {
     private static readonly ClusterId Cluster = new(7, 7);
     private static readonly TimeSpan Day = TimeSpan.FromDays(1);
+    private static readonly string Proto = Path.Combine(SourceTree.Root, "src/CoreEngine.Clients/coreengine.proto");
 
     [Fact]
     public async Task Calls_and_their_telemetry_cross_mutual_tls_and_a_restart()
@@ -135,7 +136,32 @@ public sealed class GrpcTests
 
     [InstalledFact("node", Packages = "nodejs npm")]
     [Trait("Category", "Slow")]
-    public async Task Node_calls_a_command_and_a_query_with_the_proto_file()
+    public Task Node_calls_a_command_and_a_query_with_the_proto_file() => CheckCallerAsync(static _ =>
+        Task.FromResult<string[]>(["node", Path.Combine(SourceTree.Root, "out/grpc-client/call.mjs"), Proto]));
+
+    /// <summary>Go's generator needs no compiler, and fails unless the file names a package.</summary>
+    [InstalledFact(
+        "protoc",
+        "grpc_python_plugin",
+        "protoc-gen-go",
+        Packages = "protobuf-compiler protobuf-compiler-grpc protoc-gen-go python3-grpcio python3-protobuf")]
+    [Trait("Category", "Slow")]
+    public Task Python_calls_a_command_and_a_query_with_generated_stubs() => CheckCallerAsync(static async stubs =>
+    {
+        var protoc = await ChildProcess.RunAsync(
+        [
+            "protoc", $"-I{Path.GetDirectoryName(Proto)}", $"--python_out={stubs}", $"--grpc_out={stubs}",
+            $"--plugin=protoc-gen-grpc={InstalledFactAttribute.Find("grpc_python_plugin")}", $"--go_out={stubs}", Proto,
+        ]);
+        _ = protoc.RequireSuccess();
+
+        // Debian's packages are for its own Python, which may not be the first on the PATH.
+        string script = Path.Combine(SourceTree.Root, "tests/grpc-client/call.py");
+        return ["env", $"PYTHONPATH={stubs}", "/usr/bin/python3", script];
+    });
+
+    /// <param name="prepare">Gets a directory for stubs, and returns the caller's command line.</param>
+    private static async Task CheckCallerAsync(Func<string, Task<string[]>> prepare)
     {
         await using var site = new ClientSite(1, static it => it.AddGroup<Notes>("notes"));
         TestCertificateFiles files = Secure(site);
@@ -144,8 +170,7 @@ public sealed class GrpcTests
 
         var run = await ChildProcess.RunAsync(
         [
-            "node", Path.Combine(SourceTree.Root, "out/grpc-client/call.mjs"),
-            Path.Combine(SourceTree.Root, "src/CoreEngine.Clients/coreengine.proto"), $"{site.PortOf(1)}",
+            .. await prepare(site.Hosts.Root), $"{site.PortOf(1)}",
             PeerName.Of(Cluster, 1), client.Trust, client.Key, client.Certificate,
         ]);
 
@@ -154,6 +179,7 @@ public sealed class GrpcTests
             "APPLIED a|APPLIED a|REJECTED No shouting.|REFUSED NotSerializable|REFUSED NotDeployed|a|UNKNOWN",
             string.Join('|', seen["results"]!.AsArray()));
         Assert.Equal($"{Model.Guarantees.Guarantee.SessionRead}", (string?)seen["guarantee"]);
+        Assert.Equal(CoreEngine.Clients.ClientLimits.ResultBytesMax, (int?)seen["largest"]);
     }
 
     private static Dictionary<string, string?> SettingsOf(CredentialFiles files) => new()

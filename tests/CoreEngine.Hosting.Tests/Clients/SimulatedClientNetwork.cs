@@ -49,7 +49,8 @@ internal sealed class SimulatedClientNetwork
             bool Loses(Replies batch) => batch.Replies_.Any(it => LosesReply(it));
             if (await up.TravelAsync() && _ports.GetValueOrDefault(address).Server == port.Server)
             {
-                await port.Server.ServeAsync(new End<Replies, Calls>(down, up, Calls.Parser, Loses));
+                var stream = new End<Replies, Calls>(down, up, Calls.Parser, Loses);
+                await port.Server.ServeAsync(stream, new(port.Server.Budget));
             }
 
             await down.SendAsync(null);

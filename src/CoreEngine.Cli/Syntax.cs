@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Cli;
 
@@ -13,12 +15,34 @@ internal static class Syntax
     internal static Option<T> Required<T>(string name, string description) =>
         new(name) { Description = description, Required = true };
 
+    /// <summary>Checks the name of something to create. A shell does not expand the ~ in --out=~/keys.</summary>
+    internal static Option<T> AsPath<T>(this Option<T> option)
+    {
+        option.Validators.Add(result => CheckPaths(option.Name, result));
+        return option;
+    }
+
+    /// <inheritdoc cref="AsPath{T}(System.CommandLine.Option{T})"/>
+    internal static Argument<T> AsPath<T>(this Argument<T> argument)
+    {
+        argument.Validators.Add(result => CheckPaths(argument.Name, result));
+        return argument;
+    }
+
     /// <exception cref="BadInputException">The condition does not hold.</exception>
     internal static void Check(bool holds, string complaint)
     {
         if (!holds)
         {
             throw new BadInputException(complaint);
+        }
+    }
+
+    private static void CheckPaths(string name, SymbolResult result)
+    {
+        foreach (Token token in result.Tokens)
+        {
+            _ = PathText.Resolve(token.Value, null, error => result.AddError($"{name}: {error}"));
         }
     }
 }

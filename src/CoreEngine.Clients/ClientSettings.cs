@@ -8,6 +8,7 @@ using CoreEngine.Hosting.Configuration;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
+using CoreEngine.Settings;
 using CoreEngine.Shards;
 using Microsoft.Extensions.Configuration;
 
@@ -29,10 +30,13 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
     internal static ClientSettings Read(SettingsBinder binder, CoreEngineBuilder builder, string hostName)
     {
         IConfigurationSection section = builder.Section;
+        StraySettings.Report(binder, builder);
+        HostSettings.ValidateUnused(binder, section);
         var reader = new EngineSettings(binder, section);
         EngineOptions options = reader.ReadTuning(builder.Configure, HostSettings.OwnKeys);
         Peer[] peers = [.. reader.ReadPeers(), .. options.Peers];
         int count = binder.Get<int>(section.GetSection("Replicas"));
+        binder.Require(count is >= 0 and <= Limits.ReplicasMax, section, "Replicas", ClusterLayout.ExplainCount(count));
         uint[] ids = count is > 0 and <= Limits.ReplicasMax
             ? [.. Enumerable.Range(1, count).Select(static id => (uint)id)]
             : [.. peers.Select(static peer => peer.Replica)];
@@ -66,8 +70,8 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
             return null;
         }
 
-        _ = Peer.TryParseEndPoint(ClusterLayout.Expand(pattern, settings.Engine.Replica), out EndPoint? address);
-        binder.Require(address is not null, section, Key, $"is '{pattern}'; expected {Expected}");
+        EndPoint? address = AddressText.ParseRemote(ClusterLayout.Expand(pattern, settings.Engine.Replica));
+        binder.Require(address is not null, section, Key, AddressText.Explain(pattern, Expected));
         binder.Require(
             address is null || IsLoopback(address) || settings.Engine.TransportSecurity is not null,
             section,
@@ -93,7 +97,7 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
 
     private static bool IsLoopback(EndPoint address) => address is IPEndPoint numeric
         ? MemberAddress.IsLoopback(numeric)
-        : "localhost".Equals(((DnsEndPoint)address).Host, StringComparison.OrdinalIgnoreCase);
+        : AddressText.IsLocalhost((DnsEndPoint)address);
 
     /// <summary>An address without a placeholder stands for all replicas, so it may be tried once for each.</summary>
     private static EndPoint[] ReadAddresses(SettingsBinder binder, IConfigurationSection section, uint[] ids)
@@ -103,11 +107,13 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
         List<EndPoint> addresses = [];
         foreach (uint id in isShared && ids is [] ? [1, 2, 3] : ids.Distinct())
         {
-            if (!Peer.TryParseEndPoint(ClusterLayout.Expand(pattern, id), out EndPoint? address)
+            if (AddressText.ParseRemote(ClusterLayout.Expand(pattern, id)) is not { } address
                 || MemberAddress.IsWildcard(address))
             {
-                string state = pattern is "" ? "is required on a client" : $"is '{pattern}'";
-                binder.Fail(section.GetSection(Key), $"{state}; expected where to reach the replicas: {Expected}");
+                const string Target = $"where to reach the replicas: {Expected}";
+                binder.Fail(
+                    section.GetSection(Key),
+                    pattern is "" ? $"is required on a client: {Target}" : AddressText.Explain(pattern, Target));
                 return [];
             }
 
@@ -132,7 +138,7 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
             yield return $"'{hostName}' is the host of replica {id}. Remove the setting, or rename a client's host";
         }
 
-        if (binder.FullPath(options.Directory) is [_, ..] directory && PilotedStart.IsFormatted(directory))
+        if (binder.UncheckedPath(options.Directory) is [_, ..] directory && PilotedStart.IsFormatted(directory))
         {
             yield return $"{directory} is a replica's data directory. Remove the setting, or clear Directory for a "
                 + "client that runs beside a replica";

@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using CoreEngine.Generated;
 using CoreEngine.Recipes.Outbox;
+using CoreEngine.Settings;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -16,13 +17,20 @@ public sealed class CoreEngineBuilder
     private readonly Dictionary<Type, ServiceDescriptor> _defaults = [];
 
     internal CoreEngineBuilder(
-        IServiceCollection services, IConfigurationSection section, Func<EngineOptions, EngineOptions>? configure) =>
-        (Services, Section, Configure) = (services, section, configure);
+        IServiceCollection services, IConfiguration configuration, Func<EngineOptions, EngineOptions>? configure)
+    {
+        (Services, Configure) = (services, configure);
+        Section = configuration as IConfigurationSection ?? configuration.GetSection(StrayName.Product);
+        Root = configuration is IConfigurationSection ? null : configuration;
+    }
 
     /// <summary>The host's services.</summary>
     public IServiceCollection Services { get; }
 
     internal IConfigurationSection Section { get; }
+
+    /// <summary>The configuration around <see cref="Section"/>. Null if the application chose the section.</summary>
+    internal IConfiguration? Root { get; }
 
     internal Func<EngineOptions, EngineOptions>? Configure { get; }
 

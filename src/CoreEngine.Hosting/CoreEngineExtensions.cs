@@ -48,8 +48,7 @@ public static class CoreEngineExtensions
             services.AddSingleton(provider => TestReplica.ForTool(tool, provider.GetRequiredService<ILoggerFactory>()));
         }
 
-        var builder = new CoreEngineBuilder(
-            services, configuration as IConfigurationSection ?? configuration.GetSection("CoreEngine"), configure);
+        var builder = new CoreEngineBuilder(services, configuration, configure);
         services.AddLogging()
             .AddSingleton(builder)
             .AddRole(builder.Section)

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Linq;
 using System.Net;
 using CoreEngine.Model;
+using CoreEngine.Settings;
 
 namespace CoreEngine;
 
@@ -60,15 +61,17 @@ internal sealed record ClusterLayout(int Replicas, string Address)
     internal bool HasAddress(uint replica) => replica is > 0 and <= Limits.ReplicasMax
         && Peer.TryParseEndPoint(AddressOf(replica), out EndPoint? address) && !MemberAddress.IsWildcard(address);
 
+    internal static string ExplainCount(int replicas) => $"must be from 1 to {Limits.ReplicasMax}, but is {replicas}";
+
     private (string, string)? FindMistake(uint replica) =>
-        Replicas is < 1 or > Limits.ReplicasMax ? (nameof(Replicas), $"must be from 1 to {Limits.ReplicasMax}")
+        Replicas is < 1 or > Limits.ReplicasMax ? (nameof(Replicas), ExplainCount(Replicas))
         : replica > Limits.ReplicasMax ? ("Replica", $"must be from 1 to {Limits.ReplicasMax} if Replicas is set")
         : AddressOf(1) == AddressOf(2) || !AllIds.Take(int.Max(Replicas, (int)replica)).All(HasAddress)
-        ? (nameof(Address), "must be a host and port with {id} for the replica ID or {n} for an ordinal from 0, such "
-            + "as orders-{n}.orders-peers:7101 or localhost:710{id}")
+        ? (nameof(Address), AddressText.Explain(Address, "a host and port with {id} for the replica ID or {n} for an "
+            + "ordinal from 0, such as orders-{n}.orders-peers:7101 or localhost:710{id}"))
         : null;
 
-    private string AddressOf(uint replica) => Expand(Address, replica);
+    private string AddressOf(uint replica) => Expand(Address.Trim(), replica);
 
     internal static string Expand(string pattern, uint replica) => pattern
         .Replace("{id}", replica.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)

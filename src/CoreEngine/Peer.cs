@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using CoreEngine.IO.Transport;
+using CoreEngine.Settings;
 
 namespace CoreEngine;
 
@@ -46,7 +47,7 @@ public sealed record Peer
     public static Peer Parse(uint replica, string address) => TryParseEndPoint(address, out EndPoint? endPoint)
         ? new Peer(replica, endPoint)
         : throw new FormatException(
-            $"The address of peer {replica} is invalid. Write HOST:PORT, such as node2:7101 or [::1]:7101.");
+            $"The address of peer {replica} {AddressText.Explain(address ?? "", AddressText.Remote)}.");
 
     /// <summary>Parses an address as <see cref="Parse"/> does, without resolving it.</summary>
     /// <returns>Whether the text is valid.</returns>

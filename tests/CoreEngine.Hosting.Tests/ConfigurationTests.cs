@@ -101,6 +101,9 @@ public class ConfigurationTests
     [InlineData("", "Join=false", "Directory Peers Replica")]
     [InlineData("", "Peers=a:1,b:2", "Directory Peers Replica")]
     [InlineData(Valid, "Replica=3", "Replica")]
+    [InlineData(Valid, "Directory=~/data", "Directory")]
+    [InlineData(Valid, "Backups:Directory=s3://bucket", "Backups:Directory")]
+    [InlineData(Valid, "Listen=127.0.0.010:1", "Listen")]
     [InlineData(Valid, "Delete:0=cart", "Delete")]
     [InlineData(Valid, "Delete=notes", "Delete")]
     [InlineData(Valid, "Peers:2=", "Peers:2")]
@@ -126,6 +129,41 @@ public class ConfigurationTests
         "TransportSecurity:CertificateFile TransportSecurity:KeyFile TransportSecurity:TrustFile")]
     public void Missing_and_conflicting_settings_are_named(string json, string setting, string keys) => Assert.Equal(
         keys, string.Join(' ', KeysOf(Assert.ThrowsAny<OptionsValidationException>(() => Read(json, setting)))));
+
+    [Theory]
+    [InlineData("COREENGINE_DIRECTORY=e", "Directory")]
+    [InlineData("CoreEngine.Heartbeat=1s", "Heartbeat")]
+    [InlineData("CORE_ENGINE:PROPOSAL_TIMEOUT=1s", "ProposalTimeout")]
+    [InlineData("CoreEngin:Backups:Directory=b", "Backups:Directory")]
+    [InlineData("Logging:CoreEngine:Heartbeat=1s", "Heartbeat")]
+    [InlineData("TransportSecurity:KeyFile=k", "TransportSecurity:KeyFile")]
+    [InlineData("Backups:Directory=b", "Backups:Directory")]
+    [InlineData("Groups:orders:Forward=true", "Groups:orders:Forward")]
+    [InlineData("COREENGINE_DIRECTORY=d", null)]
+    [InlineData("COREENGINE_TOKEN=t", null)]
+    [InlineData("COREENGINE_PEERS_PORT_7101_TCP=t", null)]
+    [InlineData("Logging:LogLevel:CoreEngine=Debug", null)]
+    [InlineData("Logging:LogLevel:CoreEngine.Documents=Debug", null)]
+    [InlineData("Groups:admins:Name=x", null)]
+    [InlineData("Address=x", null)]
+    public void A_setting_outside_the_section_is_named_unless_it_may_be_the_applications(string stray, string? meant)
+    {
+        IConfiguration configuration = new ConfigurationBuilder()
+            .AddCommandLine([stray, "CoreEngine:Replica=1", "CoreEngine:Directory=d", "CoreEngine:Peers:1=a:1"])
+            .Build();
+
+        string? error = Open(configuration)?.Message;
+
+        Assert.Equal(meant, error?.Split("did you mean CoreEngine:")[1].Split(',')[0]);
+        Assert.Null(Open(configuration.GetSection("CoreEngine")));
+
+        static Exception? Open(IConfiguration source)
+        {
+            using ServiceProvider services =
+                new ServiceCollection().AddCoreEngine(source).AddGroup<Tally>("orders").Services.BuildServiceProvider();
+            return Record.Exception(services.GetRequiredService<HostSettings>);
+        }
+    }
 
     private static string[] KeysOf(OptionsValidationException error) =>
         [.. error.Failures.Select(static line => line.Split(' ')[0]["CoreEngine:".Length..])];

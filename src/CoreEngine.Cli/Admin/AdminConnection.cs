@@ -18,6 +18,8 @@ namespace CoreEngine.Cli.Admin;
 /// <summary>The options with which <c>admin</c> and <c>backup</c> reach a replica.</summary>
 internal static class AdminConnection
 {
+    internal const string PasswordVariable = "COREENGINE_PASSWORD";
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private static readonly Option<string> Connect =
@@ -97,10 +99,8 @@ internal static class AdminConnection
     internal static async Task<RespConnection> OpenAsync(ParseResult parsed, string address, CancellationToken stop)
     {
         IPEndPoint endpoint = EndpointText.Resolve(Connect.Name, address);
-        SslClientAuthenticationOptions? tls = TlsOf(parsed, address[..address.LastIndexOf(':')].Trim('[', ']'));
-        string? password = parsed.GetValue(PasswordFile) is { } path
-            ? ClientSecurity.ReadPasswords(PasswordFile.Name, path)[0]
-            : Environment.GetEnvironmentVariable("COREENGINE_PASSWORD");
+        SslClientAuthenticationOptions? tls = TlsOf(parsed, address[..address.LastIndexOf(':')].Trim(' ', '[', ']'));
+        string? password = SecretOf(parsed, PasswordFile, PasswordVariable);
         RespConnection connection = await RespConnection.ConnectAsync(endpoint, Timeout, stop);
         try
         {
@@ -113,6 +113,12 @@ internal static class AdminConnection
             throw;
         }
     }
+
+    /// <summary>The first secret of the option's file, or else the variable, trimmed like a line of a file.</summary>
+    internal static string? SecretOf(ParseResult parsed, Option<string?> file, string variable) =>
+        parsed.GetValue(file) is { } path
+            ? ClientSecurity.ReadPasswords(file.Name, path)[0]
+            : Environment.GetEnvironmentVariable(variable)?.Trim();
 
     private static Option<string?> Text(string name, string description) =>
         new(name) { Description = description, Recursive = true };

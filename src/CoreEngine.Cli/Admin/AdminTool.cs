@@ -89,7 +89,7 @@ internal static class AdminTool
 
     private static Command Evidence()
     {
-        var folder = Syntax.Option<string?>("--out", "Also exports the evidence to this directory.");
+        var folder = Syntax.Option<string?>("--out", "Also exports the evidence to this directory.").AsPath();
         var evidence = new Command("evidence", "Key-value server: lists the members caught equivocating.") { folder };
         evidence.SetAction((parsed, stop) => AskAsync(
             parsed, ["EVIDENCE"], reply => Exports.SaveEvidence(reply, parsed.GetValue(folder)), stop));

@@ -10,7 +10,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Server;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Diagnostics;
 
@@ -36,9 +35,7 @@ internal sealed class HostedService : IDisposable
         bool isPlain = url.Scheme == "http";
         AdminConnection.Refuse(parsed, "a URL", "--password-file");
         AdminConnection.Refuse(parsed, "an http URL", isPlain ? ["--tls", "--tls-trust", "--tls-name"] : []);
-        string? token = parsed.GetValue(AdminConnection.TokenFile) is { } file
-            ? ClientSecurity.ReadPasswords(AdminConnection.TokenFile.Name, file)[0]
-            : Environment.GetEnvironmentVariable("COREENGINE_TOKEN")?.Trim();
+        string? token = AdminConnection.SecretOf(parsed, AdminConnection.TokenFile, "COREENGINE_TOKEN");
         AuthenticationHeaderValue? credentials = CredentialsOf(token);
         if (credentials is not null && isPlain && !url.IsLoopback && !parsed.GetValue(AdminConnection.AllowHttp))
         {

@@ -38,7 +38,7 @@ internal static class BackupCommands
             "restore", "Creates a data directory from a backup. Run it for every initial member, instead of 'format'.")
         {
             file, config, from,
-            Syntax.Option<string?>("--directory", "For a hosted service: the data directory to create."),
+            Syntax.Option<string?>("--directory", "For a hosted service: the data directory to create.").AsPath(),
             Syntax.Option<uint?>("--replica", "The replica ID, unless --config or the host name gives it."),
             Syntax.Option<string?>("--cluster", "With --directory: the cluster. Default: the backup's."),
             Syntax.Option<int?>("--shards", "With --directory: its Shards, at least the backup's. Default: 1."),

@@ -18,7 +18,8 @@ internal static class CertificatesCommand
         var cluster =
             Syntax.Required<string>("--cluster", "The cluster's name, or the ID that 'coreengine format' printed.");
         var replicas = Syntax.Option<int>("--replicas", 3, "Issues certificates for replicas 1 to this ID.");
-        var directory = Syntax.Option<string>("--out", "certificates", "The output directory, created if missing.");
+        var directory =
+            Syntax.Option<string>("--out", "certificates", "The output directory, created if missing.").AsPath();
         var days = Syntax.Option<int>("--days", DaysTop, "Validity period in days. It ends with the CA's at most.");
         var newAuthority = Syntax.Option<bool>(
             "--new-authority",

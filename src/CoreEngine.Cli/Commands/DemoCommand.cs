@@ -23,7 +23,8 @@ internal static class DemoCommand
             Syntax.Option<int>("--seconds", 20, "Seconds of client load, not counting elections and restarts.");
         var history =
             Syntax.Option<string?>("--history", "Where the merged history of the checked clients is written.");
-        var keep = Syntax.Option<string?>("--keep", "A directory for data, logs and histories, kept afterwards.");
+        var keep =
+            Syntax.Option<string?>("--keep", "A directory for data, logs and histories, kept afterwards.").AsPath();
         var tls =
             Syntax.Option<bool>("--tls", "Uses TLS 1.3 between replicas, with certificates created for this run.");
         var documents = Syntax.Option<bool>(

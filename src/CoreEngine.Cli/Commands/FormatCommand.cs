@@ -4,6 +4,7 @@ using System.CommandLine;
 using System.IO;
 using System.Security.Cryptography;
 using CoreEngine.Model;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -20,7 +21,7 @@ internal static class FormatCommand
         {
             Description = "Empty or missing directories. Several become replicas 1, 2, ... of one cluster.",
             Arity = ArgumentArity.OneOrMore,
-        };
+        }.AsPath();
         var replica = Syntax.Option<uint?>("--replica", "The replica ID, from 1. Only with a single DIR. Default: 1.");
         var cluster = Syntax.Option<string?>(
             "--cluster", "The cluster's name, or its ID of 32 hexadecimal digits. Default: a new random ID.");
@@ -61,7 +62,8 @@ internal static class FormatCommand
 
     /// <returns>Null if the option was not given.</returns>
     internal static ClusterId? ReadCluster(string option, string? text) => text is null ? null
-        : ClusterName.Parse(text) ?? throw new BadInputException($"{option}: must be {ClusterName.Expected}");
+        : ClusterName.Parse(text) ?? throw new BadInputException(
+            $"{option}: must be {ClusterName.Expected}, but is {SettingText.Quote(text)}");
 
     private static void Verify(string[] directories, uint? replica, long segmentBytes, int shards)
     {

@@ -3,6 +3,7 @@ using System.CommandLine;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Demo;
@@ -22,6 +23,9 @@ namespace CoreEngine.Cli.Commands;
 internal static class RunCommand
 {
     internal const string GroupName = "kv";
+
+    private const string HangupNote = "SIGHUP changes nothing: certificates and passwords reload by themselves, other "
+        + "settings need a restart, and SIGTERM stops the server";
 
     internal static Command Create()
     {
@@ -51,12 +55,25 @@ internal static class RunCommand
             config, replica, trace, join, withParent, equivocate,
         };
         command.SetAction((parsed, _) => RunAsync(
-            ReplicaConfigReader.Load(parsed.GetRequiredValue(config), replica: parsed.GetValue(replica)),
+            Load(parsed.GetRequiredValue(config), parsed.GetValue(replica), parsed.GetValue(withParent)),
             parsed.GetValue(trace),
             parsed.GetValue(join),
             parsed.GetValue(withParent),
             parsed.GetValue(equivocate)));
         return command;
+    }
+
+    private static ReplicaConfig Load(string path, uint? replica, bool withParent)
+    {
+        ReplicaConfig config = ReplicaConfigReader.Load(path, replica: replica);
+
+        // The servers of a demo inherit variables that were not meant for them.
+        if (!withParent)
+        {
+            ReplicaConfigReader.RefuseVariables(path, config.Replica, Environment.GetEnvironmentVariables());
+        }
+
+        return config;
     }
 
     private static async Task<int> RunAsync(
@@ -72,7 +89,7 @@ internal static class RunCommand
             tracePath is null || config is { Zone: null, InSyncTimeoutMs: null },
             "--protocol-trace: cannot record membership changes; omit it with zone or inSyncTimeoutMs");
         ServedKeys? keys = config.Keys.Length == 0 ? null : new ServedKeys(config.Keys, config.Replica);
-        using var stop = new StopSignal();
+        using var stop = new StopSignal { Hangup = static () => { } };
         if (withParent)
         {
             ParentWatch.Start(stop.Stop);
@@ -80,6 +97,7 @@ internal static class RunCommand
 
         using ProcessTrace? trace = ProtocolTraceFile.Append(tracePath);
         using var console = new ReplicaConsole();
+        stop.Hangup = () => console.Log(HangupNote);
         EngineOptions options = config.ToEngineOptions(console.Log) with
         {
             Taps = equivocates ? Equivocate(config, keys) : trace?.Taps,
@@ -113,6 +131,13 @@ internal static class RunCommand
         ReplicaConfig config, EngineOptions options, ServedKeys? keys, ReplicaConsole console, CancellationToken stop)
     {
         var security = new ClientSecurity(config, console.Log);
+        if (security.Anonymous == Access.Admin
+            && Environment.GetEnvironmentVariable(AdminConnection.PasswordVariable) is [_, ..])
+        {
+            console.Log($"this server has no password: {AdminConnection.PasswordVariable} is only for the tool's other "
+                + "commands; set clientPasswordFile and adminPasswordFile");
+        }
+
         OptionsCheck.Verify(DurationLimits.Apply(options));
         await RuntimeWarmup.RunAsync();
         var start = new PilotedStart(options)

@@ -9,6 +9,7 @@ namespace CoreEngine.Cli.Commands;
 /// <summary>
 /// Turns SIGINT and SIGTERM into a token: the first signal asks for a graceful end, a second one ends at once.
 /// </summary>
+/// <remarks>SIGHUP asks for a graceful end too, but never ends at once: a closing terminal sends it twice.</remarks>
 [SuppressMessage("Usage", "CA2213", Justification = "A late signal may still cancel the source on another thread.")]
 internal sealed class StopSignal : IDisposable
 {
@@ -17,11 +18,13 @@ internal sealed class StopSignal : IDisposable
     private readonly CancellationTokenSource _source = new();
     private readonly PosixSignalRegistration _interrupt;
     private readonly PosixSignalRegistration _terminate;
+    private readonly PosixSignalRegistration _hangup;
 
     internal StopSignal()
     {
         _interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
         _terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
+        _hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, OnHangup);
     }
 
     internal CancellationToken Token => _source.Token;
@@ -30,6 +33,9 @@ internal sealed class StopSignal : IDisposable
     /// </summary>
     internal bool HasDeadline { get; init; }
 
+    /// <summary>For a server, which SIGHUP must not stop: what to do instead.</summary>
+    internal Action? Hangup { get; set; }
+
     /// <summary>Stops as a signal would.</summary>
     internal void Stop() => _source.Cancel();
 
@@ -37,6 +43,21 @@ internal sealed class StopSignal : IDisposable
     {
         _interrupt.Dispose();
         _terminate.Dispose();
+        _hangup.Dispose();
+    }
+
+    private void OnHangup(PosixSignalContext context)
+    {
+        if (Hangup is { } instead)
+        {
+            instead();
+        }
+        else
+        {
+            OnSignal(context);
+        }
+
+        context.Cancel = true;
     }
 
     private void OnSignal(PosixSignalContext context)

@@ -26,7 +26,8 @@ internal static class VerifyCertificateCommand
             AllowMultipleArgumentsPerToken = true,
         };
         var export = Syntax.Option<string?>(
-            "--export", "A directory for a valid proof's command.bin, reply.bin, checkpoint.bin and checkpoint.sig.");
+            "--export", "A directory for a valid proof's command.bin, reply.bin, checkpoint.bin and checkpoint.sig.")
+            .AsPath();
         var inclusion = new Option<bool>("--inclusion-only")
         {
             Description = "Accepts a proof without an outcome, whose command may have been rejected.",

@@ -1,7 +1,10 @@
 using System;
 using System.Collections.Generic;
+using System.Globalization;
 using System.Net;
+using System.Text;
 using System.Text.Json;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Cli.Config;
 
@@ -46,6 +49,11 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         }
 
         _json.Read();
+        if (_json.TokenType == JsonTokenType.String && Scalar().Contains('\uFFFD', StringComparison.Ordinal))
+        {
+            Complain("has bytes that are not text; save the file as UTF-8");
+        }
+
         return true;
     }
 
@@ -90,10 +98,9 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         _peer = null;
     }
 
-    internal string Text() =>
-        _json.TokenType == JsonTokenType.String && _json.GetString() is { Length: > 0 } text
-            ? text
-            : Reject("must be a non-empty string", string.Empty);
+    internal string Text() => _json.TokenType == JsonTokenType.String && Scalar() is [_, ..] text
+        ? text
+        : Expect("a non-empty string", string.Empty);
 
     /// <summary>Reads one of several words. After an error, returns the first choice's value.</summary>
     internal T Choice<T>(params (string Word, T Value)[] choices)
@@ -103,7 +110,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         if (found < 0)
         {
             string[] words = Array.ConvertAll(choices, static choice => $"\"{choice.Word}\"");
-            Complain($"must be {string.Join(", ", words[..^1])} or {words[^1]}");
+            Complain($"must be {string.Join(", ", words[..^1])} or {words[^1]}, but is {SettingText.Quote(text)}");
         }
 
         return choices[int.Max(found, 0)].Value;
@@ -111,22 +118,14 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
 
     /// <param name="replica">The ID to put in place of <c>{id}</c> and <c>{n}</c>, or 0 to allow neither.</param>
     internal IPEndPoint Endpoint(uint replica) =>
-        _json.TokenType == JsonTokenType.String && _json.GetString() is { } text
-        && EndpointText.TryParse(replica == 0 ? text : ClusterLayout.Expand(text, replica), out IPEndPoint? endpoint)
-            ? endpoint
-            : Reject($"is not an address; {EndpointText.Remedy}", new IPEndPoint(IPAddress.Loopback, 0));
+        AddressText.ParseLocal(replica == 0 ? Scalar() : ClusterLayout.Expand(Scalar(), replica))
+        ?? RejectAddress(AddressText.Local);
 
     /// <summary>An address to connect to, which may have a host name.</summary>
-    internal EndPoint RemoteEndpoint() =>
-        _json.TokenType == JsonTokenType.String && EndpointText.TryParseRemote(_json.GetString()!, out var endpoint)
-            ? endpoint
-            : Reject($"is not an address; {EndpointText.RemoteRemedy}", new IPEndPoint(IPAddress.Loopback, 0));
+    internal EndPoint RemoteEndpoint() => EndpointText.ParseRemote(Scalar()) ?? RejectAddress(AddressText.Remote);
 
     /// <summary>A value that is true or false; else reports an error.</summary>
-    internal bool Flag() =>
-        _json.TokenType is JsonTokenType.True or JsonTokenType.False
-            ? _json.GetBoolean()
-            : Reject("must be true or false", false);
+    internal bool Flag() => bool.TryParse(Scalar(), out bool flag) ? flag : Expect("true or false", false);
 
     /// <summary>A list of whole numbers; else reports an error.</summary>
     internal List<int> Wholes()
@@ -134,7 +133,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         var numbers = new List<int>();
         if (!BeginArray())
         {
-            return Reject("must be a list of whole numbers, such as [2, 3]", numbers);
+            return Expect("a list of whole numbers, such as [2, 3]", numbers);
         }
 
         while (_json.Read() && _json.TokenType != JsonTokenType.EndArray)
@@ -151,7 +150,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         var texts = new List<string>();
         if (!BeginArray())
         {
-            return Reject("must be a list of strings, in square brackets", texts);
+            return Expect("a list of strings, in square brackets", texts);
         }
 
         while (_json.Read() && _json.TokenType != JsonTokenType.EndArray)
@@ -165,9 +164,9 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
     internal int Whole() => (int)Number(int.MinValue, int.MaxValue);
 
     internal long Number(long low, long high) =>
-        _json.TokenType == JsonTokenType.Number && _json.TryGetInt64(out long number) && number >= low && number <= high
+        long.TryParse(Scalar(), CultureInfo.InvariantCulture, out long number) && number >= low && number <= high
             ? number
-            : Reject($"must be a whole number from {low} to {high}", 0);
+            : Expect($"a whole number from {low} to {high}", 0);
 
     internal void Skip() => _json.Skip();
 
@@ -179,6 +178,30 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         Complain(complaint);
         _json.Skip();
         return placeholder;
+    }
+
+    /// <summary>Templates put quotation marks around numbers and flags, so a value's JSON type is dropped.</summary>
+    private readonly string Scalar() =>
+        _json.TokenType == JsonTokenType.String ? _json.GetString()! : Encoding.UTF8.GetString(_json.ValueSpan);
+
+    private T Expect<T>(string expected, T placeholder)
+    {
+        string found = _json.TokenType switch
+        {
+            JsonTokenType.StartObject => "an object",
+            JsonTokenType.StartArray => "a list",
+            JsonTokenType.String => SettingText.Quote(Scalar()),
+            _ => Scalar(),
+        };
+        return Reject($"must be {expected}, but is {found}", placeholder);
+    }
+
+    private IPEndPoint RejectAddress(string expected)
+    {
+        var none = new IPEndPoint(IPAddress.Loopback, 0);
+        return _json.TokenType == JsonTokenType.String
+            ? Reject(AddressText.Explain(Scalar(), expected), none)
+            : Expect(expected, none);
     }
 
     private readonly int Line()

@@ -1,11 +1,13 @@
 using System;
+using System.Collections;
 using System.Collections.Generic;
 using System.IO;
 using System.Net;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using CoreEngine.Model;
-using CoreEngine.Simulation.Histories;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Cli.Config;
 
@@ -57,39 +59,54 @@ internal static class ReplicaConfigReader
         string folder = Path.GetDirectoryName(Path.GetFullPath(path)) ?? ".";
         config = config with
         {
-            Directory = FullPath(config.Directory),
-            TlsCertificate = FullPath(config.TlsCertificate),
-            BackupDirectory = FullPath(config.BackupDirectory),
-            Keys = FullPath(config.Keys),
-            TlsKey = FullPath(config.TlsKey),
-            TlsTrust = FullPath(config.TlsTrust),
-            ClientTlsCertificate = FullPath(config.ClientTlsCertificate),
-            ClientTlsKey = FullPath(config.ClientTlsKey),
-            ClientPasswordFile = FullPath(config.ClientPasswordFile),
-            AdminPasswordFile = FullPath(config.AdminPasswordFile),
+            Directory = FullPath("directory", config.Directory),
+            TlsCertificate = FullPath("tlsCertificate", config.TlsCertificate),
+            BackupDirectory = FullPath("backupDirectory", config.BackupDirectory),
+            Keys = FullPath("keys", config.Keys),
+            TlsKey = FullPath("tlsKey", config.TlsKey),
+            TlsTrust = FullPath("tlsTrust", config.TlsTrust),
+            ClientTlsCertificate = FullPath("clientTlsCertificate", config.ClientTlsCertificate),
+            ClientTlsKey = FullPath("clientTlsKey", config.ClientTlsKey),
+            ClientPasswordFile = FullPath("clientPasswordFile", config.ClientPasswordFile),
+            AdminPasswordFile = FullPath("adminPasswordFile", config.AdminPasswordFile),
         };
+        complaints.ThrowIfAny();
         ReplicaConfigCheck.Verify(config, complaints, needsDirectory && config.Layout is null);
         complaints.ThrowIfAny();
         return config;
 
-        string FullPath(string file) =>
-            file.Length == 0 ? file : Path.GetFullPath(self == 0 ? file : ClusterLayout.Expand(file, self), folder);
+        string FullPath(string key, string file) => PathText.Resolve(
+            self == 0 ? file : ClusterLayout.Expand(file, self), folder, error => complaints.Add(key, error));
+    }
+
+    /// <summary>Refuses variables that look like settings, unless they repeat what applies anyway.</summary>
+    /// <param name="path">A file that <see cref="Load"/> has accepted.</param>
+    /// <exception cref="BadInputException">Names the variables.</exception>
+    internal static void RefuseVariables(string path, uint replica, IDictionary variables)
+    {
+        var complaints = new Complaints("environment");
+        JsonNode file = JsonNode.Parse(
+            ReadFile(path), null, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true })!;
+        file["replica"] = replica;
+        foreach (DictionaryEntry variable in variables)
+        {
+            if (variable.Value is not "" && StrayName.KeyOf($"{variable.Key}", Keys.Split(", ")) is { } meant)
+            {
+                string key = meant.Split(':')[0];
+                complaints.Require(
+                    $"{file[key]}" == $"{variable.Value}",
+                    $"{variable.Key}",
+                    $"has no effect, because the server reads only its file; unset it, and set \"{key}\" in {path}");
+            }
+        }
+
+        complaints.ThrowIfAny();
     }
 
     /// <summary>Reads the settings and records an error for each invalid one.</summary>
     /// <param name="self">The ID to put into the addresses to listen on, or 0.</param>
     internal static ReplicaConfig Read(ReadOnlySpan<byte> bytes, Complaints complaints, uint self = 0)
     {
-        if (JsonLines.Utf16Of(bytes) is { } utf16)
-        {
-            bytes = Encoding.UTF8.GetBytes(utf16.GetString(bytes));
-        }
-
-        if (bytes.StartsWith("\uFEFF"u8))
-        {
-            bytes = bytes[3..];
-        }
-
         var options = new JsonReaderOptions { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
         var fields = new JsonFields(new Utf8JsonReader(bytes, options), bytes, complaints);
         var config = new ReplicaConfig();
@@ -110,7 +127,7 @@ internal static class ReplicaConfigReader
         }
         catch (InvalidOperationException error)
         {
-            // A name or value contains invalid UTF-8.
+            // A name or value has an unpaired surrogate.
             fields.Complain($"is not valid text: {error.Message} Save the file as UTF-8");
             return config;
         }
@@ -217,12 +234,14 @@ internal static class ReplicaConfigReader
 
     private static ClusterId? ReadCluster(ref JsonFields fields)
     {
-        if (ClusterName.Parse(fields.Text()) is { } cluster)
+        string text = fields.Text();
+        if (ClusterName.Parse(text) is { } cluster)
         {
             return cluster;
         }
 
-        fields.Complain("must be the 32 hexadecimal digits that 'coreengine format' printed, or a name");
+        fields.Complain("must be the 32 hexadecimal digits that 'coreengine format' printed, or a name, but is "
+            + SettingText.Quote(text));
         return null;
     }
 
@@ -277,7 +296,7 @@ internal static class ReplicaConfigReader
             }
 
             return file.Length <= FileBytesMax
-                ? File.ReadAllBytes(path)
+                ? Encoding.UTF8.GetBytes(File.ReadAllText(path))
                 : throw new BadInputException($"{path} is too large for a configuration file ({file.Length} bytes)");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -12,12 +12,12 @@ namespace CoreEngine.Cli.Keys;
 /// <summary><c>coreengine keys</c>: creates and checks signing keys. It never overwrites a file.</summary>
 internal static class KeysCommand
 {
-    private static readonly Option<string> Folder = new("--dir", "--out")
+    private static readonly Option<string> Folder = new Option<string>("--dir", "--out")
     {
         Description = "The key directory, created if missing.",
         DefaultValueFactory = static _ => "keys",
         Recursive = true,
-    };
+    }.AsPath();
 
     private static readonly Option<uint> Replica = Syntax.Required<uint>("--replica", "The replica's ID.");
 
@@ -29,7 +29,8 @@ internal static class KeysCommand
         var replicas = Syntax.Option<int>("--replicas", 4, "Creates keys for replicas 1 to this ID.");
         var import = Syntax.Option<string?>("--import", "Uses this Ed25519 private key (PKCS #8 PEM).");
         var exchange = Syntax.Required<string>(
-            "--exchange", "A directory for the members' messages, shared or copied between them. It holds no secret.");
+            "--exchange", "A directory for the members' messages, shared or copied between them. It holds no secret.")
+            .AsPath();
         var add = new Command("add", "Creates one replica's first or next key.") { Replica, import };
         var deal = new Command("deal", "Creates a threshold key and all of its shares on this machine.") { Members };
         var dkg = new Command("dkg", "Takes this replica's next step in creating a threshold key without a dealer.")

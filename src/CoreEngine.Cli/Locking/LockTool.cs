@@ -8,6 +8,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Config;
 using CoreEngine.Recipes.Locks;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Cli.Locking;
 
@@ -33,11 +34,11 @@ internal static class LockTool
     private static readonly Option<string> Connect = Syntax.Required<string>(
         "--connect", "Client addresses as HOST:PORT, separated by commas. Name several to survive the loss of one.");
 
-    private static readonly Option<double?> WaitSeconds = Syntax.Option<double?>(
-        "--timeout", $"Seconds to wait before exiting with {TimedOut}; 0 does not wait. Default: forever.");
+    private static readonly Option<string?> WaitSeconds = Syntax.Option<string?>(
+        "--timeout", $"Seconds, or a time such as 2m, to wait before exiting with {TimedOut}. Default: forever.");
 
-    private static readonly Option<double> LeaseSeconds = Syntax.Option<double>(
-        "--lease", 10, "Seconds for which the lock stays taken if this process dies or is cut off.");
+    private static readonly Option<string> LeaseSeconds = Syntax.Option<string>(
+        "--lease", "10", "Seconds, or a time such as 2m, for which the lock outlasts a crash or a lost link.");
 
     private static readonly Option<int> Count = Syntax.Option<int>("--count", 1, "How many may hold the lock at once.");
 
@@ -57,7 +58,7 @@ internal static class LockTool
     private static async Task<int> RunAsync(ParseResult parsed)
     {
         string[] addresses = Validate(parsed);
-        TimeSpan lease = Seconds(LeaseSeconds, parsed.GetValue(LeaseSeconds), 1, 3600);
+        TimeSpan lease = Seconds(LeaseSeconds, parsed.GetRequiredValue(LeaseSeconds), 1, 3600);
         TimeSpan timeout = parsed.GetValue(WaitSeconds) is { } seconds
             ? Seconds(WaitSeconds, seconds, 0, 2_000_000)
             : Timeout.InfiniteTimeSpan;
@@ -108,16 +109,16 @@ internal static class LockTool
             : !LockLimits.IsName(parsed.GetRequiredValue(Name))
                 ? $"NAME: must have 1 to {LockLimits.NameBytesMax} bytes"
             : parsed.GetValue(Count) < 1 ? $"{Count.Name}: must be at least 1"
-            : Array.Find(addresses, static address => !EndpointText.TryParseRemote(address, out _)) is { } wrong
-                ? $"{Connect.Name}: \"{wrong}\" is not an address; {EndpointText.RemoteRemedy}"
             : null;
+        Array.ForEach(addresses, static address => EndpointText.Parse(Connect.Name, address));
         return problem is null ? addresses : throw new BadInputException(problem);
     }
 
-    private static TimeSpan Seconds(Option option, double value, double low, double high) =>
-        value >= low && value <= high
-            ? TimeSpan.FromSeconds(value)
-            : throw new BadInputException($"{option.Name}: is {value}; use {low} to {high} seconds");
+    private static TimeSpan Seconds(Option option, string text, double low, double high) =>
+        DurationText.Parse(text, defaultUnit: "s") is { } time && time.TotalSeconds >= low && time.TotalSeconds <= high
+            ? time
+            : throw new BadInputException(
+                $"{option.Name}: is {SettingText.Quote(text)}; use {low} to {high} seconds, as in 1.5, 30s or 2m");
 
     /// <summary>Blocks, so that stopping the program needs no further thread from the pool.</summary>
     private static int Run(string[] command, LockHandle handle, TimeSpan lease, SignalRelay signals)

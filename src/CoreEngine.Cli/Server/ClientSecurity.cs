@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Config;
 using CoreEngine.IO.Transport.Tls;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Cli.Server;
 
@@ -60,18 +61,17 @@ internal sealed class ClientSecurity
     private bool IsReloadDue =>
         Environment.TickCount64 - Volatile.Read(ref _loadedAtMs) >= _config.TlsReloadSeconds * 1000L;
 
-    /// <summary>Reads one password from each line that is not blank.</summary>
-    /// <exception cref="BadInputException">The file is unreadable or has none.</exception>
+    /// <summary>Reads the passwords of the file that a setting or an option names.</summary>
+    /// <exception cref="BadInputException">The file is unusable.</exception>
     internal static string[] ReadPasswords(string setting, string path)
     {
         try
         {
-            string[] lines = [.. File.ReadLines(path).Select(static line => line.Trim()).Where(l => l.Length > 0)];
-            return lines.Length > 0 ? lines : throw new BadInputException($"{setting}: {path} contains no password");
+            return SecretFile.ReadPasswords(path);
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (IOException error)
         {
-            throw new BadInputException($"{setting}: cannot read {path}: {error.Message}", error);
+            throw new BadInputException($"{setting}: {error.Message}", error);
         }
     }
 

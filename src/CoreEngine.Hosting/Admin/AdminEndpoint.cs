@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Settings;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -87,10 +88,10 @@ internal sealed class AdminEndpoint(IServiceProvider services)
         byte[] given = Hash(isBearer ? header[Scheme.Length..] : "");
         try
         {
-            return Settings.AdminTokenFile is not { } file || HostSettings.ReadTokens(file)
+            return Settings.AdminTokenFile is not { } file || SecretFile.ReadTokens(file)
                 .Any(token => CryptographicOperations.FixedTimeEquals(Hash(token), given));
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (IOException error)
         {
             _logger.AdminTokensUnusable(error);
             return false;

@@ -12,8 +12,9 @@ namespace CoreEngine.Hosting.Configuration;
 /// <summary>Reads <see cref="EngineOptions"/> from a section that all replicas can share.</summary>
 internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSection section)
 {
+    internal static readonly string[] AddressKeys = ["Peers", "Replicas", "Address"];
+
     private static readonly IPEndPoint NoListen = new(IPAddress.Loopback, 0);
-    private static readonly string[] AddressKeys = ["Peers", "Replicas", "Address"];
 
     internal EngineOptions Read(Func<EngineOptions, EngineOptions>? configure, params string[] otherKeys)
     {
@@ -30,7 +31,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
             + "; or set Replicas and Address");
         options = SeparateSelf(options) with
         {
-            Directory = binder.FullPath(options.Directory),
+            Directory = binder.FullPath(section.GetSection("Directory"), options.Directory),
             TransportSecurity = FindFiles(options.TransportSecurity),
         };
         RequireReachable(options);
@@ -158,7 +159,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     /// <returns>A path that is never empty, so that the engine's validation does not repeat the mistake.</returns>
     private string FindFile(string key, string path)
     {
-        path = binder.FullPath(path);
+        path = binder.FullPath(section.GetSection($"TransportSecurity:{key}"), path);
         string error = path.Length == 0 ? "is required: a PEM file" : $"names {path}, which is missing or unreadable";
         binder.Require(File.Exists(path), section, $"TransportSecurity:{key}", error);
         return path.Length == 0 ? key : path;

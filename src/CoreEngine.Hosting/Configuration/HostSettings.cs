@@ -8,6 +8,7 @@ using System.Text;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
+using CoreEngine.Settings;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
 
@@ -22,6 +23,8 @@ internal sealed class HostSettings
         nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile), nameof(Backups),
         nameof(Delete), nameof(Groups), nameof(Documents), nameof(LoneStartWait), HostRole.ClientAddress,
     ];
+
+    private static readonly string[] GroupKeyNames = ["Protocol", "Keys", "HotStuff"];
 
     private readonly SettingsBinder _binder;
     private readonly IConfigurationSection _section;
@@ -103,6 +106,7 @@ internal sealed class HostSettings
     {
         var binder = new SettingsBinder(environment?.ContentRootPath);
         (IConfigurationSection section, var configure) = (builder.Section, builder.Configure);
+        StraySettings.Report(binder, builder);
         var reader = new EngineSettings(binder, section);
         EngineOptions engine = test is null ? reader.Read(configure, OwnKeys) : reader.Read(test, configure, OwnKeys);
         bool hasPort = SettingsBinder.IsSet(section.GetSection(HostRole.ClientAddress));
@@ -142,16 +146,24 @@ internal sealed class HostSettings
         return settings;
     }
 
-    /// <exception cref="IOException">The file is unreadable, or has no token or a weak one.</exception>
-    internal static string[] ReadTokens(string path)
+    /// <summary>Reports mistakes in the settings that a client shares with the replicas, and does not use.</summary>
+    /// <remarks>Any name may be a group's, because a client need not add them all.</remarks>
+    internal static void ValidateUnused(SettingsBinder binder, IConfigurationSection section)
     {
-        string[] tokens = [.. File.ReadLines(path).Select(static line => line.Trim()).Except([""])];
-        return tokens.Length > 0
-            && tokens.All(static it => it.Length >= 16 && !it.AsSpan().ContainsAnyExceptInRange('!', '~'))
-            ? tokens
-            : throw new IOException(
-                $"{path} must have one token per line, of at least 16 ASCII characters without spaces; "
-                + "'openssl rand -hex 32' prints one");
+        _ = binder.Get<bool>(section.GetSection(nameof(FormatIfEmpty)));
+        _ = binder.Get<TimeSpan>(section.GetSection(nameof(LoneStartWait)));
+        _ = binder.Bind(section.GetSection(nameof(Backups)), new BackupSchedule());
+        foreach (IConfigurationSection group in binder.Children(section.GetSection(nameof(Groups))))
+        {
+            _ = binder.Get<ProtocolName>(group.GetSection("Protocol"));
+            _ = binder.Bind(group, GroupOptions.Raft() with { }, GroupKeyNames);
+            _ = binder.Bind(group.GetSection("HotStuff"), new HotStuffOptions());
+        }
+
+        foreach (IConfigurationSection document in binder.Children(section.GetSection(nameof(Documents))))
+        {
+            _ = binder.Bind(document, new DocumentOptions { Number = 1 });
+        }
     }
 
     /// <summary>Stored data depends on this function. Bit 30 keeps the result apart from IDs set by hand.</summary>
@@ -169,7 +181,7 @@ internal sealed class HostSettings
         IConfigurationSection section = _section.GetSection($"Groups:{name}");
         bool isHotStuff = _binder.Get<ProtocolName>(section.GetSection("Protocol")) == ProtocolName.HotStuff;
         GroupOptions options = ReadProtocol(section, isHotStuff) with { Group = IdOf(name) };
-        options = _binder.Bind(section, options, "Protocol", "Keys", "HotStuff");
+        options = _binder.Bind(section, options, GroupKeyNames);
         options = configure?.Invoke(options) ?? options;
         if (Test is not null)
         {
@@ -252,7 +264,7 @@ internal sealed class HostSettings
         IConfigurationSection section = _section.GetSection(nameof(Backups));
         BackupSchedule schedule = _binder.Bind(section, new BackupSchedule());
         schedule = configure?.Invoke(schedule) ?? schedule;
-        string? directory = _binder.FullPath(schedule.Directory ?? "") is { Length: > 0 } path ? path : null;
+        string? directory = FullPath(section.GetSection(nameof(schedule.Directory)), schedule.Directory);
         int targets = new object?[] { directory, schedule.Upload, schedule.UploadAs }.OfType<object>().Count();
         bool isOn = targets > 0;
 
@@ -269,8 +281,10 @@ internal sealed class HostSettings
         return isOn && Test is null ? schedule with { Directory = directory } : null;
     }
 
-    private string? ReadPath(IConfigurationSection setting) =>
-        _binder.Get<string>(setting) is { Length: > 0 } path ? _binder.FullPath(path) : null;
+    private string? ReadPath(IConfigurationSection setting) => FullPath(setting, _binder.Get<string>(setting));
+
+    private string? FullPath(IConfigurationSection setting, string? text) =>
+        (Test is null ? _binder.FullPath(setting, text) : _binder.UncheckedPath(text)) is [_, ..] path ? path : null;
 
     private void Claim(uint id, string name, IConfigurationSection setting, string hint = "")
     {
@@ -285,9 +299,9 @@ internal sealed class HostSettings
     {
         try
         {
-            _ = AdminTokenFile is null || Test is not null ? null : ReadTokens(AdminTokenFile);
+            _ = AdminTokenFile is null || Test is not null ? null : SecretFile.ReadTokens(AdminTokenFile);
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (IOException error)
         {
             _binder.Fail(_section.GetSection(nameof(AdminTokenFile)), $"cannot be used: {error.Message}");
         }

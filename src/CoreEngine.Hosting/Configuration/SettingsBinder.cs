@@ -1,10 +1,11 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.IO;
 using System.Linq;
+using System.Net;
 using System.Reflection;
 using CoreEngine.Model;
+using CoreEngine.Settings;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Options;
 
@@ -50,9 +51,12 @@ internal sealed class SettingsBinder(string? contentRoot)
         Fail((section[key] is null ? parent ?? section : section).GetSection(key), error);
     });
 
-    internal string FullPath(string path) => string.IsNullOrWhiteSpace(path) || path.AsSpan().Contains('\0')
-        ? string.Empty
-        : Path.GetFullPath(Path.Combine(contentRoot ?? string.Empty, path));
+    /// <returns>The absolute path, or an empty one if there is none.</returns>
+    internal string FullPath(IConfigurationSection setting, string? path) =>
+        PathText.Resolve(path ?? "", contentRoot, error => Fail(setting, error));
+
+    /// <summary>For a path that this instance does not use, and that may be meant for another machine.</summary>
+    internal string UncheckedPath(string? path) => PathText.Resolve(path ?? "", contentRoot, static _ => { });
 
     /// <returns>The default value if the setting is absent or invalid.</returns>
     internal T? Get<T>(IConfigurationSection setting) =>
@@ -86,9 +90,9 @@ internal sealed class SettingsBinder(string? contentRoot)
         {
             if (!known.Contains(child.Key, StringComparer.OrdinalIgnoreCase) && IsSet(child))
             {
-                string? close = known.MinBy(key => Distance(key, child.Key));
+                string? close = known.MinBy(key => StrayName.Distance(key, child.Key));
                 Fail(child, close is null ? "is not used by the application"
-                    : Distance(close, child.Key) <= 2 ? $"is not known; did you mean {close}?"
+                    : StrayName.Distance(close, child.Key) <= 2 ? $"is not known; did you mean {close}?"
                     : $"is not known; expected one of {string.Join(", ", known)}");
             }
         }
@@ -131,27 +135,12 @@ internal sealed class SettingsBinder(string? contentRoot)
         (object? value, string expected) = SettingValues.Parse(type, setting.Value?.Trim() ?? string.Empty);
         if (value is null || isSection)
         {
-            Fail(setting, $"is {(isSection ? "a section" : $"'{setting.Value}'")}; expected {expected}");
+            Fail(setting, isSection ? $"is a section; expected {expected}"
+                : type.IsAssignableTo(typeof(EndPoint)) ? AddressText.Explain(setting.Value!, expected)
+                : $"is {SettingText.Quote(setting.Value!)}; expected {expected}");
         }
 
         return value;
-    }
-
-    /// <summary>The Levenshtein distance, ignoring case.</summary>
-    private static int Distance(string left, string right)
-    {
-        int[] row = [.. Enumerable.Range(0, right.Length + 1)];
-        foreach (char letter in left)
-        {
-            int diagonal = row[0]++;
-            for (int i = 1; i < row.Length; i++)
-            {
-                int cost = char.ToUpperInvariant(letter) == char.ToUpperInvariant(right[i - 1]) ? 0 : 1;
-                (diagonal, row[i]) = (row[i], int.Min(diagonal + cost, int.Min(row[i], row[i - 1]) + 1));
-            }
-        }
-
-        return row[^1];
     }
 
     private static string Escape(string text) =>

@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 
@@ -24,7 +25,8 @@ internal static class PeerAddress
         endpoint = null;
         if (IPEndPoint.TryParse(text.AsSpan(), out IPEndPoint? numeric))
         {
-            endpoint = numeric.Port > 0 ? numeric : null;
+            bool isPlain = numeric.AddressFamily != AddressFamily.InterNetwork || IsDecimal(text!, numeric.Address);
+            endpoint = numeric.Port > 0 && isPlain ? numeric : null;
         }
         else if (text?.Split(':') is [var host, var digits] && IsHostName(host)
             && ushort.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) && port > 0)
@@ -57,6 +59,11 @@ internal static class PeerAddress
     internal static Socket CreateSocket(IPEndPoint address) => address.AddressFamily == AddressFamily.InterNetworkV6
         ? new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { DualMode = true }
         : new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+
+    /// <summary>The base library reads 010 as 8, and 10.1.2 as 10.1.0.2.</summary>
+    private static bool IsDecimal(string text, IPAddress parsed) => text.Split(':')[0].Split('.')
+        .Select(static part => int.TryParse(part, CultureInfo.InvariantCulture, out int number) ? number : -1)
+        .SequenceEqual(parsed.GetAddressBytes().Select(static part => (int)part));
 
     private static bool IsHostName(string host)
     {

@@ -1,6 +1,7 @@
 // Goal: every setting that makes no sense is named, with what to do; everything that makes sense is read as written.
 // Method: a sound configuration in which one place is replaced at a time, and the message that comes of it.
 using System;
+using System.Collections.Generic;
 using System.IO;
 using System.Text;
 using CoreEngine.Cli.Config;
@@ -160,9 +161,9 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("\"directory\": \"data\"", "\"directory\": \"nowhere\"",
         "nowhere does not exist; create it with 'coreengine format")]
     [InlineData("\"listen\": \"127.0.0.1:7101\",", "", "listen: is missing")]
-    [InlineData("127.0.0.1:7101", "127.0.0.1", "listen: is not an address; write ADDRESS:PORT")]
-    [InlineData("127.0.0.1:7101", "host.example:7101", "listen: is not an address")]
-    [InlineData("127.0.0.1:7101", "127.0.0.1:99999", "listen: is not an address")]
+    [InlineData("127.0.0.1:7101", "127.0.0.1", "listen: is '127.0.0.1', which lacks a host or a port")]
+    [InlineData("127.0.0.1:7101", "host.example:7101", "listen: is 'host.example:7101'; expected an IP address")]
+    [InlineData("127.0.0.1:7101", "127.0.0.1:99999", "listen: is '127.0.0.1:99999', which lacks a port from")]
     [InlineData("127.0.0.1:7101", "0.0.0.0:7101", "listen: 0.0.0.0:7101 is not a loopback address")]
     [InlineData("127.0.0.1:7201", "10.0.0.1:7201", "client: 10.0.0.1:7201 is not a loopback address")]
     [InlineData("127.0.0.1:7102", "10.0.0.1:7102", "peers.address: 10.0.0.1:7102 is not a loopback address")]
@@ -228,6 +229,37 @@ public sealed class ReplicaConfigTests : IDisposable
 
         Assert.Contains("heartbeatMs", error.Message, StringComparison.Ordinal);
         Assert.Contains("client", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Quotation_marks_padding_and_UTF16_do_not_change_a_value()
+    {
+        string path = _directory.Sub("typed.json");
+        string text = Sound.Replace("50", "\"50\", \"join\": \"true\"", StringComparison.Ordinal)
+            .Replace("127.0.0.1:7201", " 127.000.000.001:7201 ", StringComparison.Ordinal);
+        File.WriteAllText(path, text, Encoding.Unicode);
+
+        ReplicaConfig config = ReplicaConfigReader.Load(path);
+
+        Assert.Equal((50, true, "127.0.0.1:7201"), (config.HeartbeatMs, config.Join, $"{config.Client}"));
+    }
+
+    [Theory]
+    [InlineData("COREENGINE_DIRECTORY", "other", true)]
+    [InlineData("CoreEngine__HeartbeatMs", "60", true)]
+    [InlineData("COREENGINE_ADMIN_PASSWORD_FILE", "admin", true)]
+    [InlineData("COREENGINE_DIRECTORY", "data", false)]
+    [InlineData("COREENGINE_REPLICA", "1", false)]
+    [InlineData("COREENGINE_PEERS_SERVICE_HOST", "10.0.0.1", false)]
+    [InlineData("COREENGINE_PASSWORD", "secret", false)]
+    public void A_variable_that_would_be_ignored_is_refused(string name, string value, bool isRefused)
+    {
+        uint replica = Load(Sound).Replica;
+
+        Exception? error = Record.Exception(() => ReplicaConfigReader.RefuseVariables(
+            _directory.Sub("replica.json"), replica, new Dictionary<string, string> { [name] = value }));
+
+        Assert.Equal(isRefused ? $"environment: {name}: has no effect" : null, error?.Message.Split(',')[0]);
     }
 
     [Fact]

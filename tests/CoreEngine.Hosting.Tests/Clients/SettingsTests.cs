@@ -38,6 +38,9 @@ public sealed class SettingsTests
     [InlineData("none", "TransportSecurity:CertificateFile", "replica-{id}.pem", "certificates --client")]
     [InlineData("none", "Cluster", "", "Cluster is required")]
     [InlineData("none", "ClientAdress", "x", "did you mean ClientAddress")]
+    [InlineData("none", "Groups:notes:Forwad", "true", "did you mean Forward")]
+    [InlineData("none", "Backups:ProposalTimeout", "1s", "Backups:ProposalTimeout is not known")]
+    [InlineData("none", "Replicas", "300", "but is 300")]
     [InlineData("1", "ClientAddress", "0.0.0.0:7102", "even with TrustedNetwork")]
     [InlineData("1", "ClientAddress", "7102", "expected a host and port")]
     public async Task A_mistake_is_named(string replica, string key, string value, string expected)

@@ -1,0 +1,66 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+
+namespace CoreEngine.Settings;
+
+/// <summary>Reads a file with one password or token on each line. No message shows any of its text.</summary>
+internal static class SecretFile
+{
+    private const int TokenLengthMin = 16;
+
+    /// <exception cref="IOException">The file is unreadable, has no password, or has an ambiguous line.</exception>
+    internal static string[] ReadPasswords(string path) => Read(path, "password", static _ => null);
+
+    /// <exception cref="IOException">As for passwords, or a token is weak or does not fit an HTTP header.</exception>
+    internal static string[] ReadTokens(string path) => Read(path, "token", static token =>
+        token.Length >= TokenLengthMin && !token.AsSpan().ContainsAnyExceptInRange('!', '~') ? null
+        : $"must be a token of at least {TokenLengthMin} ASCII characters without spaces; 'openssl rand -hex 32' "
+            + "prints one");
+
+    private static string[] Read(string path, string kind, Func<string, string?> findMistake)
+    {
+        List<string> secrets = [];
+        foreach ((int index, string line) in ReadLines(path).Select(static line => line.Trim()).Index())
+        {
+            if (line.Length > 0 && !IsComment(line))
+            {
+                secrets.Add((FindAmbiguity(line, kind) ?? findMistake(line)) is { } mistake
+                    ? throw new IOException($"{path}, line {index + 1}: {mistake}")
+                    : line);
+            }
+        }
+
+        return secrets is []
+            ? throw new IOException($"{path} contains no {kind}; write one on a line that is not a comment")
+            : [.. secrets];
+    }
+
+    private static string[] ReadLines(string path)
+    {
+        try
+        {
+            return File.ReadAllLines(path);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw new IOException($"cannot read {path}: {error.Message}", error);
+        }
+    }
+
+    /// <summary>The first word must be all markers, because a Base64 password can begin with two slashes.</summary>
+    private static bool IsComment(string line) => !line.Split()[0].AsSpan().ContainsAnyExcept("#/;");
+
+    /// <summary>Skipping "#abc" could lock its user out, and accepting it could admit a revoked one.</summary>
+    private static string? FindAmbiguity(string line, string kind) => line switch
+    {
+        ['#', ..] => $"begins with # and no space, so it could be a comment or a {kind}. Put a space after the # of "
+            + $"a comment, or choose a {kind} that does not begin with #",
+        _ when line.Split().Any(static word => word is "#" or "//") =>
+            $"could be a {kind} with a comment after it. Put the comment on its own line, or choose another {kind}",
+        _ when line.Any(static letter => letter != '\t' && SettingText.IsHidden(letter)) =>
+            "has a hidden character, or bytes that are not text. Type the line again, and save the file as UTF-8",
+        _ => null,
+    };
+}

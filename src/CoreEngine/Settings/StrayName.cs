@@ -1,0 +1,53 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace CoreEngine.Settings;
+
+/// <summary>Recognizes a name that was meant as a setting, such as the variable COREENGINE_DIRECTORY.</summary>
+internal static class StrayName
+{
+    internal const string Product = "CoreEngine";
+
+    /// <returns>The key that the name resembles, with ':' before each further word. Null if there is none.</returns>
+    internal static string? KeyOf(string name, IReadOnlyCollection<string> keys)
+    {
+        string[] words = name.Split(['_', ':', '.', '-', ' '], StringSplitOptions.RemoveEmptyEntries);
+        int start = words switch
+        {
+            [['C' or 'c', ..] first, ..] when Distance(first, Product) <= 2 => 1,
+            [var first, var second, ..] when Distance(first + second, Product) == 0 => 2,
+            _ => words.Length,
+        };
+
+        // Kubernetes describes a service named coreengine-peers in variables such as COREENGINE_PEERS_PORT.
+        bool isServiceLink = words.Any(static word => word is "PORT" or "SERVICE");
+        for (int end = words.Length; end > start && !isServiceLink; end--)
+        {
+            string joined = string.Concat(words[start..end]);
+            if (keys.FirstOrDefault(key => key.Equals(joined, StringComparison.OrdinalIgnoreCase)) is { } found)
+            {
+                return string.Join(':', words[end..].Prepend(found));
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The Levenshtein distance, ignoring case.</summary>
+    internal static int Distance(string left, string right)
+    {
+        int[] row = [.. Enumerable.Range(0, right.Length + 1)];
+        foreach (char letter in left)
+        {
+            int diagonal = row[0]++;
+            for (int i = 1; i < row.Length; i++)
+            {
+                int cost = char.ToUpperInvariant(letter) == char.ToUpperInvariant(right[i - 1]) ? 0 : 1;
+                (diagonal, row[i]) = (row[i], int.Min(diagonal + cost, int.Min(row[i], row[i - 1]) + 1));
+            }
+        }
+
+        return row[^1];
+    }
+}

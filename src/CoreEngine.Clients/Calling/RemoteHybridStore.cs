@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
@@ -34,6 +35,17 @@ internal sealed class RemoteHybridStore(CacheCaller cache, ServiceMonitor monito
 
     public bool IsCurrent(in ValueOrigin origin, in HybridLookup lookup) =>
         origin.Miss is { } then && then.History == lookup.Miss!.History && lookup.Miss.ChangedAt <= then.Position;
+
+    /// <remarks>A lookup reports the last removal of any tag. This asks for the value's own, off the path of a hit.
+    /// </remarks>
+    public async ValueTask<bool> ConfirmAsync(string key, ValueOrigin origin, CancellationToken token)
+    {
+        CacheRequest request = CacheCaller.RequestOf(Operation.Get, key);
+        request.Tags.AddRange(origin.Tags.Select(Bytes.OfText));
+        request.Since = new();
+        CacheReply? reply = await cache.TryCallAsync(request, monitor, token).ConfigureAwait(false);
+        return reply?.Miss is { } miss && IsCurrent(origin, new(true, null, miss.ToMiss()));
+    }
 
     public Task SetAsync(HybridWrite write, CancellationToken token) =>
         write.Flags.HasFlag(Flags.DisableDistributedCacheWrite) ? Task.CompletedTask

@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
@@ -25,7 +26,9 @@ internal sealed class ServedHybridCache(HybridStore store) : IServedService
         {
             // A hit has a position too, because the client may fail to read it.
             HybridLookup lookup = await FindAsync(key).ConfigureAwait(false);
-            return ReplyOf(lookup.IsFresh ? lookup with { Miss = store.MissOf(key) } : lookup);
+            return ReplyOf(!lookup.IsFresh ? lookup
+                : request.Since is null ? lookup with { Miss = store.MissOf(key) }
+                : new(true, null, store.MissOf(key, [.. request.Tags.Select(Bytes.ToText)])));
         }
 
         Task? change = request.Operation switch

@@ -26,6 +26,9 @@ internal interface IHybridStore
     /// <summary>Whether no change that a fresh lookup has seen has outdated a value.</summary>
     bool IsCurrent(in ValueOrigin origin, in HybridLookup lookup);
 
+    /// <summary>Finds out exactly whether a value is current, if <see cref="IsCurrent"/> could not tell.</summary>
+    ValueTask<bool> ConfirmAsync(string key, ValueOrigin origin, CancellationToken token) => new(false);
+
     Task SetAsync(HybridWrite write, CancellationToken token);
 
     /// <summary>Stores a factory's result. A failure is logged, because the caller has its value all the same.

@@ -202,7 +202,7 @@ internal sealed class ReplicatedHybridCache(
     {
         bool isFresh = lookup.IsFresh;
         long ticket = store.NextTicket();
-        for (bool mayWait = !isFresh; ; mayWait = false)
+        for (bool mayWait = true; ; mayWait = false)
         {
             FactoryRun? run;
             lock (_runs)
@@ -222,6 +222,17 @@ internal sealed class ReplicatedHybridCache(
                 {
                     return (_runs[id] = new(store.OriginOf(id.Key, tags, lookup)) { IsTracked = isFresh }, true);
                 }
+            }
+
+            if (isFresh)
+            {
+                if (run.IsTracked && await store.ConfirmAsync(id.Key, run.Origin, token).ConfigureAwait(false)
+                    && run.TryJoin())
+                {
+                    return (run, false);
+                }
+
+                continue;
             }
 
             Task earlier = run.Result.Task;

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using System.Threading.Tasks;
@@ -31,8 +32,15 @@ internal sealed class KeyRingMethod(bool isQuery) : INamedMethod
             : throw new JsonException("The change has no XML, or too much.");
     }
 
-    public Func<IStateMachine, byte[]> BindQuery(ReadOnlySpan<byte> arguments) => static machine =>
-        JsonSerializer.SerializeToUtf8Bytes(((KeyRingMachine)machine).State, KeyRingJson.Default.ImmutableListString);
+    public Func<IStateMachine, byte[]> BindQuery(ReadOnlySpan<byte> arguments)
+    {
+        int? from = JsonSerializer.Deserialize(arguments, KeyRingPageJson.Default.KeyRingRange)?.From;
+        return machine => Write(((KeyRingMachine)machine).State, from);
+    }
+
+    private static byte[] Write(ImmutableList<string> ring, int? from) => from is { } index
+        ? JsonSerializer.SerializeToUtf8Bytes(KeyRingPage.Of(ring, index), KeyRingPageJson.Default.KeyRingPage)
+        : JsonSerializer.SerializeToUtf8Bytes(ring, KeyRingJson.Default.ImmutableListString);
 
     /// <summary>One element that cannot be parsed would make every instance fail to load the ring.</summary>
     private static bool IsXml(string text)

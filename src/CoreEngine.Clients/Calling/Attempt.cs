@@ -1,3 +1,4 @@
+using System;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
@@ -10,18 +11,30 @@ namespace CoreEngine.Clients.Calling;
 internal sealed class Attempt(Call call, int bytes, bool mayRepeat)
     : TaskCompletionSource<Reply?>(TaskCreationOptions.RunContinuationsAsynchronously), IThreadPoolWorkItem
 {
-    internal const string TooManyWatches = "this client has too many live queries and queued locks";
-
     private Reply? _reply;
 
     /// <summary>0 until it is sent.</summary>
     internal ulong Id { get; set; }
+
+    /// <summary>The <see cref="Ambient.TickCount"/> at which it was sent.</summary>
+    internal long SentMs { get; set; }
+
+    /// <summary>Its caller no longer waits.</summary>
+    internal bool IsCancelled { get; set; }
+
+    internal CallKind Kind { get; } = new(call.Service, call.Method);
 
     internal int Bytes => bytes;
 
     internal bool MayRepeat => mayRepeat;
 
     internal bool IsWatch { get; } = call.IsWatch;
+
+    /// <summary>A watch, unless it asks for a first result, which is due at once.</summary>
+    internal bool AwaitsChange => IsWatch && call.Query?.Unless.IsEmpty != true;
+
+    /// <inheritdoc cref="CallTerms.Renew"/>
+    internal Action<Call>? Renew { get; init; }
 
     /// <summary>It does not wait for the slots of ordinary calls.</summary>
     internal bool IsUrgent { get; init; }
@@ -57,6 +70,7 @@ internal sealed class Attempt(Call call, int bytes, bool mayRepeat)
     internal Call TakeCall()
     {
         call.Id = Id;
+        Renew?.Invoke(call);
         return call;
     }
 }

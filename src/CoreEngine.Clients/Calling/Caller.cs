@@ -22,6 +22,9 @@ internal readonly record struct CallTerms(TimeSpan Timeout, bool MayRepeat)
 
     /// <summary>Adapts the call to the release of the replica with this ID. It throws if that cannot be done.</summary>
     internal Action<Call, ServiceState, uint>? Fit { get; init; }
+
+    /// <summary>Brings the call's durations up to date when it is sent, after all its waits on this client.</summary>
+    internal Action<Call>? Renew { get; init; }
 }
 
 /// <summary>The end of a call.</summary>
@@ -32,7 +35,7 @@ internal readonly record struct Answer(Reply? Reply, bool MayHaveRun, string Cau
 {
     internal const string Overloaded = "this client has too many unfinished calls";
 
-    internal bool IsOverloaded => Cause is Overloaded or Attempt.TooManyWatches;
+    internal bool IsOverloaded => Cause is Overloaded;
 
     /// <summary>Rethrows what the call has thrown on the replica.</summary>
     internal Reply? Checked => Reply?.Failure is { } failure ? throw failure.ToException() : Reply;
@@ -51,6 +54,8 @@ internal sealed class Caller(ReplicaLink link, CallTelemetry telemetry)
     private long _bytes;
 
     internal ReplicaLink Link => link;
+
+    internal WatchSlots Watches { get; } = new();
 
     /// <summary>The first attempt is queued before this returns, so calls keep their order on a connection.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled. The call may still run.</exception>
@@ -89,7 +94,8 @@ internal sealed class Caller(ReplicaLink link, CallTelemetry telemetry)
             || (RefusalCode?)refusal?.Code is RefusalCode.Closing or RefusalCode.Removed or RefusalCode.GroupFaulted
                 or RefusalCode.ReplicaPaused or RefusalCode.WitnessServesNothing or RefusalCode.NoLeader
                 or RefusalCode.NotLeader or RefusalCode.NoQuorum or RefusalCode.NoAnchor or RefusalCode.Superseded
-                or RefusalCode.LinkFull or RefusalCode.DiskStalled or RefusalCode.TransferInProgress;
+                or RefusalCode.LinkFull or RefusalCode.DiskStalled or RefusalCode.TransferInProgress
+                or RefusalCode.StateMachineBusy;
     }
 
     private async Task<Answer> RepeatAsync(Call call, int bytes, CallTerms terms, CancellationToken token)
@@ -123,7 +129,7 @@ internal sealed class Caller(ReplicaLink link, CallTelemetry telemetry)
     private static Answer Add(in Answer earlier, Reply? reply, Connection connection) => reply switch
     {
         null => new(null, true, $"{connection.Address} did not reply: {connection.Cause ?? "the time is up"}"),
-        { Declined: Attempt.TooManyWatches or Answer.Overloaded } => new(null, earlier.MayHaveRun, reply.Declined),
+        { Declined: Answer.Overloaded } => new(null, earlier.MayHaveRun, reply.Declined),
         { HasDeclined: true } => new(null, earlier.MayHaveRun, $"{connection.Address} declined: {reply.Declined}"),
         _ => new(reply, earlier.MayHaveRun || reply.Command?.Outcome == CommandReply.Types.Outcome.Unknown),
     };
@@ -165,6 +171,7 @@ internal sealed class Caller(ReplicaLink link, CallTelemetry telemetry)
         {
             IsUrgent = terms.HasDeadline || call.Lock is not null
                 || call.Query?.Freshness?.Level == Freshness.Types.Level.Local,
+            Renew = terms.Renew,
             DueMs = Ambient.TickCount + (long)left.TotalMilliseconds,
         };
         connection.Start(attempt);

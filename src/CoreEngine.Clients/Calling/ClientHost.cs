@@ -48,6 +48,7 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
             logger.ClientCertificate(
                 kind == LogEvent.CredentialsLoaded ? LogLevel.Information : LogLevel.Warning, text));
         IClientNetwork network = services.GetRequiredService<IClientNetwork>();
+        var slow = new SlowCalls();
         Link = new(_settings.Replicas, [.. builder.Shared.Select(Call.NameOf)], Connect, logger);
         _telemetry = new("none", () => Link.Current is null ? 0 : 1);
         _caller = new(Link, _telemetry);
@@ -64,7 +65,7 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
         }
 
         Connection Connect(EndPoint address) =>
-            new(address, network.Connect(address, Cluster, _credentials?.Current), $"{Cluster}");
+            new(address, network.Connect(address, Cluster, _credentials?.Current), $"{Cluster}", slow, Ambient.Time);
     }
 
     public ClusterId Cluster => _settings.Cluster;
@@ -78,9 +79,10 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
         _hasBeenReady |= Link.HasBeenServed && _keys?.HasLoaded != false;
         string[] causes =
         [
-            .. new[] { _isRunning ? null : HostFindings.NotRunning, Link.Problem, _credentials?.Problem }
-                .OfType<string>(),
-            .. _keys?.HasLoaded == false ? ["the cookie keys have not been loaded"] : (string[])[],
+            .. new[]
+            {
+                _isRunning ? null : HostFindings.NotRunning, Link.Problem, _credentials?.Problem, _keys?.Problem,
+            }.OfType<string>(),
             .. _services.GetKeyedServices<ServiceMonitor>(KeyedService.AnyKey).Select(static it => it.Problem)
                 .OfType<string>(),
         ];

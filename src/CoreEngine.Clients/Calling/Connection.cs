@@ -8,25 +8,31 @@ using System.Threading.Tasks;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
+using CoreEngine.Model;
 
 namespace CoreEngine.Clients.Calling;
 
-/// <summary>A client's stream to one replica. It keeps the replica's limits, and notices its silence. Thread-safe.
-/// </summary>
+/// <summary>A client's stream to one replica. It keeps the replica's limits, and notices its silence and its stalled
+/// services. Thread-safe.</summary>
 /// <remarks>Once it is retired it takes no calls, and closes when those in flight have ended.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Close disposes the timer")]
 internal sealed class Connection
 {
     /// <summary>Silence is counted in ticks, so a pause of this process is not taken for one of the replica.</summary>
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(500);
+    internal const int TickMs = 500;
 
     private const int UnansweredTicksMax = 3;
     private const int IdleTicksMax = 4;
     private const int OpeningTicksMax = 10;
     private const int RetiredTicksMax = 24;
 
+    /// <summary>After a longer pause of this process, the replica may have closed the stream unnoticed.</summary>
+    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(3);
+
     private readonly IClientStream _stream;
     private readonly string _cluster;
+    private readonly SlowCalls _slow;
+    private readonly TimeProvider _time;
     private readonly BatchSender<(Call Call, long QueuedMs)> _sender;
     private readonly ITimer _timer;
     private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -37,6 +43,10 @@ internal sealed class Connection
     private readonly Dictionary<ulong, Attempt> _sent = [];
     private readonly Lane _ordinary = new(ClientLimits.CallsMax);
     private readonly Lane _urgent = new(ClientLimits.UrgentCallsMax);
+    private readonly StallWatch _stalls;
+
+    /// <summary>The wall clock at the last tick. Unlike a monotonic one, it also shows a suspension.</summary>
+    private DateTimeOffset _tickedAt;
     private ulong _lastId;
     private int _watches;
     private long _progress;
@@ -44,6 +54,8 @@ internal sealed class Connection
 
     /// <summary>Since a sign of life was asked for; -1 if none is awaited.</summary>
     private int _unansweredTicks;
+
+    /// <summary>Since its retirement or the last sign of life, whichever was later.</summary>
     private int _retiredTicks;
     private bool _isClosed;
 
@@ -52,11 +64,13 @@ internal sealed class Connection
     private long _clockOffsetMs;
     private volatile ReplicaState? _state;
 
-    internal Connection(EndPoint address, IClientStream stream, string cluster)
+    internal Connection(EndPoint address, IClientStream stream, string cluster, SlowCalls slow, TimeProvider time)
     {
         Address = address is DnsEndPoint name ? $"{name.Host}:{name.Port}" : $"{address}";
         (_stream, _cluster, _sender) = (stream, cluster, new(SendAsync));
-        _timer = Ambient.Time.CreateTimer(_ => Check(), null, Tick, Tick);
+        (_slow, _stalls, _time, _tickedAt) = (slow, new(slow), time, time.GetUtcNow());
+        var tick = TimeSpan.FromMilliseconds(TickMs);
+        _timer = Ambient.Time.CreateTimer(_ => Check(), null, tick, tick);
         _ = ReceiveAsync();
     }
 
@@ -75,6 +89,11 @@ internal sealed class Connection
     /// <summary>Why it was retired, or null.</summary>
     internal string? Cause { get; private set; }
 
+    /// <summary>The <see cref="Ambient.TickCount"/> at which it was retired.</summary>
+    internal long RetiredMs { get; private set; }
+
+    internal bool HasStalled(string service) => _stalls.HasStalled(service);
+
     internal ServiceState? Find(string service)
     {
         foreach (ServiceState state in _state?.Services ?? [])
@@ -92,9 +111,12 @@ internal sealed class Connection
     {
         lock (_gate)
         {
+            RetireAfterPause();
+
+            // Cancelled watches keep their slots until the replica has replied.
             if (Retired.IsCompleted || (attempt.IsWatch && _watches >= ClientLimits.WatchesMax))
             {
-                attempt.Decline(Cause ?? Attempt.TooManyWatches);
+                attempt.Decline(Cause ?? Answer.Overloaded);
             }
             else if (LaneOf(attempt) is null or { HasSlot: true })
             {
@@ -113,6 +135,7 @@ internal sealed class Connection
     {
         lock (_gate)
         {
+            attempt.IsCancelled = true;
             if (attempt.Id == 0)
             {
                 attempt.Decline("the call was cancelled");
@@ -124,23 +147,18 @@ internal sealed class Connection
         }
     }
 
-    /// <param name="isUnwell">Calls that may be repeated do not wait for this replica any longer.</param>
-    internal void Retire(string cause, bool isUnwell = false)
+    /// <summary>The client has another connection.</summary>
+    /// <param name="isWorse">Calls that may be repeated move too, unless they may just be long.</param>
+    internal void Leave(bool isWorse)
     {
         lock (_gate)
         {
-            Cause ??= cause;
-            _ = _retired.TrySetResult();
-            _ = _opened.TrySetResult();
-            while (_ordinary.Waiting.TryDequeue(out Attempt? attempt) || _urgent.Waiting.TryDequeue(out attempt))
+            // Calls that wait for a silent replica, or for a quorum, are not slow in themselves.
+            ServiceState[] stalled = IsUsable ? [.. _state!.Services.Where(it => HasStalled(it.Name))] : [];
+            StopTaking("the client has moved", it => isWorse && it.MayRepeat && !IsBetterLeftRunning(it));
+            foreach (ServiceState service in stalled.Where(IsAtWork))
             {
-                attempt.Decline(Cause);
-            }
-
-            foreach (Attempt attempt in _sent.Values.Where(it => _isClosed || it.IsWatch || (isUnwell && it.MayRepeat)))
-            {
-                _ = _sent.Remove(attempt.Id);
-                _ = attempt.TrySetResult(null);
+                _stalls.Suspect(service.Name);
             }
         }
 
@@ -163,6 +181,60 @@ internal sealed class Connection
         Retire(cause);
         _timer.Dispose();
         _stream.Abort();
+    }
+
+    private static bool IsAtWork(ServiceState? service) =>
+        service?.Problem is "" or nameof(RefusalCode.StateMachineBusy);
+
+    /// <summary>A repeat would take as long elsewhere, or there is no time left for one.</summary>
+    private bool IsBetterLeftRunning(Attempt attempt) => IsAtWork(Find(attempt.Kind.Service)) && !attempt.IsUrgent
+        && (_slow.Contains(attempt.Kind) || attempt.DueMs - Ambient.TickCount < TickMs);
+
+    /// <param name="isSilent">Calls that may be repeated do not wait for this replica any longer.</param>
+    private void Retire(string cause, bool isSilent = false)
+    {
+        lock (_gate)
+        {
+            StopTaking(cause, it => _isClosed || (isSilent && it.MayRepeat));
+        }
+
+        CloseIfDone();
+    }
+
+    /// <summary>Whichever runs first after a pause notices it: a call or the timer.</summary>
+    private void RetireAfterPause()
+    {
+        if (!Retired.IsCompleted && _time.GetUtcNow() - _tickedAt > PauseMax)
+        {
+            StopTaking("this process was paused, or its thread pool is starved", static _ => false);
+        }
+    }
+
+    /// <param name="ends">Selects the calls in flight that end without a reply. Watches always do.</param>
+    private void StopTaking(string cause, Func<Attempt, bool> ends)
+    {
+        if (Cause is null)
+        {
+            RetiredMs = Ambient.TickCount;
+            Cause = _state is null && _stream.NameProblem is { } problem
+                ? $"{cause} (at its last known address, because {problem})"
+                : cause;
+        }
+
+        _ = _retired.TrySetResult();
+        _ = _opened.TrySetResult();
+        while (_ordinary.Waiting.TryDequeue(out Attempt? attempt) || _urgent.Waiting.TryDequeue(out attempt))
+        {
+            attempt.Decline(Cause);
+        }
+
+        foreach (Attempt attempt in _sent.Values.Where(it => it.IsWatch || ends(it)))
+        {
+            _ = _sent.Remove(attempt.Id);
+            _ = attempt.TrySetResult(null);
+        }
+
+        _watches = 0;
     }
 
     private void CloseIfDone()
@@ -194,7 +266,7 @@ internal sealed class Connection
 
     private void Send(Attempt attempt)
     {
-        attempt.Id = ++_lastId;
+        (attempt.Id, attempt.SentMs) = (++_lastId, Ambient.TickCount);
         _sent.Add(attempt.Id, attempt);
         _watches += attempt.IsWatch ? 1 : 0;
         LaneOf(attempt)?.Take(attempt);
@@ -250,6 +322,11 @@ internal sealed class Connection
                 {
                     _watches -= attempt.IsWatch ? 1 : 0;
                     LaneOf(attempt)?.Return(attempt);
+                    if (Cause is null)
+                    {
+                        _stalls.Record(attempt, reply);
+                    }
+
                     attempt.Complete(reply, isAlone: batch.Replies_.Count == 1);
                 }
             }
@@ -288,12 +365,12 @@ internal sealed class Connection
         bool isSilent;
         lock (_gate)
         {
+            RetireAfterPause();
+            _tickedAt = _time.GetUtcNow();
             _ordinary.Sweep();
             _urgent.Sweep();
-            bool hasProgress = _state is not null && _progress != _stream.Progress;
-            _progress = _stream.Progress;
-            _unansweredTicks = hasProgress ? -1 : _unansweredTicks + (_unansweredTicks < 0 ? 0 : 1);
-            _retiredTicks += Retired.IsCompleted ? 1 : 0;
+            _stalls.Tick(_sent.Values);
+            bool hasProgress = CountSilence();
             isSilent = _unansweredTicks >= (_state is null ? OpeningTicksMax : UnansweredTicksMax);
             bool isWaiting = !hasProgress && _sent.Count > _watches;
             if (_state is not null && (isWaiting || Interlocked.Increment(ref _idleTicks) >= IdleTicksMax))
@@ -305,9 +382,20 @@ internal sealed class Connection
 
         if (isSilent)
         {
-            Retire("it does not answer", isUnwell: true);
+            Retire("it does not answer", isSilent: true);
         }
 
         CloseIfDone();
+    }
+
+    /// <returns>Whether bytes have arrived since the last tick.</returns>
+    private bool CountSilence()
+    {
+        bool hasProgress = _state is not null && _progress != _stream.Progress;
+        bool isAwaited = _unansweredTicks >= 0 && !_stream.IsResolving;
+        _progress = _stream.Progress;
+        _unansweredTicks = hasProgress ? -1 : _unansweredTicks + (isAwaited ? 1 : 0);
+        _retiredTicks = Retired.IsCompleted && !hasProgress ? _retiredTicks + 1 : 0;
+        return hasProgress;
     }
 }

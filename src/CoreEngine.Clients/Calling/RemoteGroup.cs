@@ -175,6 +175,8 @@ internal sealed class RemoteGroup<TMachine>(
         [EnumeratorCancellation] CancellationToken cancellationToken)
         where TArguments : struct
     {
+        using IDisposable slot = caller.Watches.TryTake()
+            ?? throw new InvalidOperationException($"The live query '{method.Name}' cannot start. {WatchSlots.Full}");
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
 
         // Null while the last result is known to be current.
@@ -222,8 +224,7 @@ internal sealed class RemoteGroup<TMachine>(
     /// is a queue that other calls have filled, as in an outage.</summary>
     private static void RequireLive(string name, in Answer answer, Refusal refusal)
     {
-        if (answer.Cause is Attempt.TooManyWatches
-            || refusal.Code is RefusalCode.NotDeployed or RefusalCode.NotSerializable)
+        if (refusal.Code is RefusalCode.NotDeployed or RefusalCode.NotSerializable)
         {
             throw new InvalidOperationException(
                 $"The live query '{name}' has ended. {answer.Reply?.Query.Error ?? answer.Cause}");

@@ -19,14 +19,22 @@ namespace CoreEngine.Clients.Calling;
 /// </summary>
 internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
 {
+    private const int RestartsMax = 8;
+
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>A query that has thrown will throw again, until the ring or the replica changes.</summary>
+    private static readonly TimeSpan FailureDelay = TimeSpan.FromSeconds(10);
 
     private readonly string _service = Call.NameOf(new(ServiceKind.Keys, name));
     private readonly Lock _gate = new();
     private volatile Copy? _copy;
     private volatile string? _outage;
+
+    /// <summary>What the last read has thrown on the replica, or null.</summary>
+    private volatile string? _failure;
 
     public string Name => name;
 
@@ -37,6 +45,11 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
     /// <summary>The link finds out when the group answers again.</summary>
     public string? OutageCause =>
         caller.Link.Current?.Find(_service) is { Problem: "" } && Ambient.TickCount >= RetryAtMs ? null : _outage;
+
+    /// <summary>For readiness, beside the link's problem.</summary>
+    internal string? Problem => _failure is { } failure ? $"the cookie keys cannot be read: {failure}"
+        : HasLoaded ? null
+        : "the cookie keys have not been loaded";
 
     private long RetryAtMs { get; set; }
 
@@ -49,7 +62,7 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
 
         // The first read also waits for the first connection.
         var terms = new CallTerms(HasLoaded ? ReadTimeout : WriteTimeout, MayRepeat: true) { HasDeadline = true };
-        return Record(Adopt(Ambient.Block(caller.CallAsync(Query(), terms, default))));
+        return Record(Ambient.Block(LoadAsync(Query(from: 0), terms)));
     }
 
     public void Commit(KeyRingChange change)
@@ -79,20 +92,30 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
     /// <summary>Runs until the link stops.</summary>
     internal async Task WatchAsync()
     {
+        using IDisposable? slot = caller.Watches.TryTake();
         while (!caller.Link.IsStopped)
         {
-            Call call = Query();
-            call.Query.Unless = _copy?.Hash ?? ByteString.Empty;
-            Answer answer = await caller.CallAsync(call, new(WriteTimeout, MayRepeat: true), default)
-                .ConfigureAwait(false);
-            if (Adopt(answer) is not null && !caller.Link.IsStopped)
+            Call call = Query(from: 0);
+            call.Query.Unless = _failure is null && _copy is { } copy ? copy.Hash : ByteString.Empty;
+            if (await LoadAsync(call, new(WriteTimeout, MayRepeat: true)).ConfigureAwait(false) is not null
+                && !caller.Link.IsStopped)
             {
-                await Ambient.Delay(RetryDelay).ConfigureAwait(false);
+                await Ambient.Delay(_failure is null ? RetryDelay : FailureDelay).ConfigureAwait(false);
             }
         }
     }
 
-    private Call Query() => new() { Service = _service, Query = new() { Method = KeyRingMethod.Elements } };
+    /// <summary>A replica of 0.6.0 ignores the range, and returns the whole ring as an array.</summary>
+    private static KeyRingPage PageOf(ReadOnlySpan<byte> json) => json is [(byte)'[', ..]
+        ? new("", Count: 0, JsonSerializer.Deserialize(json, KeyRingJson.Default.ImmutableListString)!)
+        : JsonSerializer.Deserialize(json, KeyRingPageJson.Default.KeyRingPage)!;
+
+    private Call Query(int from)
+    {
+        byte[] range = JsonSerializer.SerializeToUtf8Bytes(new(from), KeyRingPageJson.Default.KeyRingRange);
+        var query = new QueryRequest { Method = KeyRingMethod.Elements, Arguments = Bytes.Share(range) };
+        return new() { Service = _service, Query = query };
+    }
 
     private string? Record(string? cause)
     {
@@ -100,28 +123,59 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
         return _outage = cause;
     }
 
-    /// <returns>Why the answer has no keys, or null.</returns>
-    private string? Adopt(in Answer answer)
+    /// <summary>Reads the first page, and the others if the ring has changed. It begins again if the ring changes
+    /// between two pages.</summary>
+    /// <returns>Why there are no keys, or null.</returns>
+    private async Task<string?> LoadAsync(Call call, CallTerms terms)
     {
-        if (answer.Reply?.Query is not { IsGranted: true } reply)
+        (Copy? part, string version) = (null, "");
+        for (int restarts = 0; restarts <= RestartsMax; call = Query(part?.Elements.Count ?? 0))
         {
-            return answer.Reply?.Query?.Error ?? answer.Reply?.Failure?.Message ?? answer.Cause;
-        }
-
-        SessionToken at = reply.Evidence.ToResult().Token;
-        ByteString hash = Bytes.Share(SHA256.HashData(reply.Result.Span));
-        lock (_gate)
-        {
-            // The watch and a read can overtake each other.
-            if (_copy is not { } old || old.At.Join(at) == at || !old.At.IsValid)
+            Answer answer = await caller.CallAsync(call, terms, default).ConfigureAwait(false);
+            if (answer.Reply?.Query is not { IsGranted: true } reply)
             {
-                _copy = new(at, hash, hash == _copy?.Hash ? Elements
-                    : JsonSerializer.Deserialize(reply.Result.Span, KeyRingJson.Default.ImmutableListString)!);
+                _failure = answer.Reply?.Failure?.Message;
+                return answer.Reply?.Query?.Error ?? _failure ?? answer.Cause;
+            }
+
+            SessionToken at = reply.Evidence.ToResult().Token;
+            ByteString hash = part?.Hash ?? Bytes.Share(SHA256.HashData(reply.Result.Span));
+            if (part is null && _copy is { } same && same.Hash == hash)
+            {
+                return Adopt(same with { At = at });
+            }
+
+            KeyRingPage page = PageOf(reply.Result.Span);
+            if (part is not null && page.Version != version)
+            {
+                (part, restarts) = (null, restarts + 1);
+                continue;
+            }
+
+            (part, version) = (new(at, hash, part?.Elements.AddRange(page.Elements) ?? page.Elements), page.Version);
+            if (part.Elements.Count >= page.Count)
+            {
+                return Adopt(part);
             }
         }
 
-        return _outage = null;
+        return "the key ring kept changing while it was read";
     }
 
+    private string? Adopt(Copy copy)
+    {
+        lock (_gate)
+        {
+            // The watch and a read can overtake each other.
+            if (_copy is not { } old || old.At.Join(copy.At) == copy.At || !old.At.IsValid)
+            {
+                _copy = copy.Hash == _copy?.Hash ? _copy with { At = copy.At } : copy;
+            }
+        }
+
+        return _outage = _failure = null;
+    }
+
+    /// <param name="Hash">That of the first page.</param>
     private sealed record Copy(SessionToken At, ByteString Hash, ImmutableList<string> Elements);
 }

@@ -31,12 +31,12 @@ internal sealed class ReplicaLink(
     private static readonly TimeSpan Hedge = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stop = new();
+    private readonly long _startedMs = Ambient.TickCount;
     private volatile TaskCompletionSource _moved = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Connection? _current;
     private volatile string _failures = "the first connection is being made";
     private volatile bool _isStopped;
     private EndPoint? _lastAddress;
-    private long _downSinceMs = Ambient.TickCount;
     private long _warnAtMs = Ambient.TickCount + WarnAfterMs;
 
     /// <summary>Null while no replica takes calls.</summary>
@@ -51,8 +51,8 @@ internal sealed class ReplicaLink(
     internal bool IsStopped => _isStopped;
 
     /// <summary>For how long no replica has taken calls.</summary>
-    internal TimeSpan Downtime =>
-        TimeSpan.FromMilliseconds(Current is null ? Ambient.TickCount - Volatile.Read(ref _downSinceMs) : 0);
+    internal TimeSpan Downtime => _current is var last && last?.IsUsable == true ? TimeSpan.Zero
+        : TimeSpan.FromMilliseconds(Ambient.TickCount - (last?.RetiredMs ?? _startedMs));
 
     /// <summary>Null if a replica serves everything.</summary>
     internal string? Problem => _isStopped ? Stopped
@@ -94,8 +94,7 @@ internal sealed class ReplicaLink(
             long since = Ambient.TickCount;
             if (Current is { } current)
             {
-                unwellMs = RankOf(current) == 0 ? UnwellMsMin : int.Min(2 * unwellMs, UnwellMsMax);
-                await StayAsync(current, Jitter(unwellMs), stop).ConfigureAwait(false);
+                unwellMs = await StayAsync(current, unwellMs, stop).ConfigureAwait(false);
             }
 
             // After a connection that has lasted, the next is tried at once.
@@ -107,25 +106,35 @@ internal sealed class ReplicaLink(
     }
 
     /// <summary>Returns when the connection has ended, is due for a move, or has had a problem for a while.</summary>
-    private async Task StayAsync(Connection current, int unwellMsMax, CancellationToken stop)
+    /// <param name="unwellMs">How long to bear the problems that it has now.</param>
+    /// <returns>The same for the next stay. A new problem starts the pauses again, so a lasting one cannot hide it.
+    /// </returns>
+    private async Task<int> StayAsync(Connection current, int unwellMs, CancellationToken stop)
     {
-        long wellAt = Ambient.TickCount;
-        long due = wellAt + Jitter(ClientLimits.MoveInterval.TotalMilliseconds);
-        while (current.IsUsable && !stop.IsCancellationRequested
-            && Ambient.TickCount < long.Min(due, wellAt + unwellMsMax))
+        long due = Ambient.TickCount + Jitter(ClientLimits.MoveInterval.TotalMilliseconds);
+        int known = RankOf(current);
+        long leaveAt = Ambient.TickCount + (known == 0 ? UnwellMsMin : Jitter(unwellMs));
+        int nextMs = int.Min(2 * unwellMs, UnwellMsMax);
+        while (current.IsUsable && !stop.IsCancellationRequested && Ambient.TickCount < long.Min(due, leaveAt))
         {
             await current.Retired.WaitAsync(Poll, Ambient.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Volatile.Write(ref _downSinceMs, Ambient.TickCount);
-            if (RankOf(current) == 0)
+            int rank = RankOf(current);
+            if (rank == 0)
             {
-                (wellAt, unwellMsMax) = (Ambient.TickCount, UnwellMsMin);
+                (leaveAt, nextMs) = (Ambient.TickCount + UnwellMsMin, UnwellMsMin);
+            }
+            else if (rank > known)
+            {
+                (leaveAt, nextMs) = (long.Min(leaveAt, Ambient.TickCount + (UnwellMsMin / 2)), UnwellMsMin);
             }
 
+            known = rank;
             Report();
         }
 
         _failures = current.IsUsable ? _failures : $"{current.Address}: {current.Cause}";
+        return nextMs;
     }
 
     /// <summary>Tries the replicas in a random order, until one has no problem. The last one comes last.</summary>
@@ -164,9 +173,10 @@ internal sealed class ReplicaLink(
             .Select(static it => $"{it.Address}: {it.Cause}").Distinct().Order(StringComparer.Ordinal));
         if (best.IsUsable && !_isStopped && (old is null || RankOf(best) == 0 || RankOf(best) < RankOf(old)))
         {
+            bool isWorse = old is not null && RankOf(old) > RankOf(best);
             (_current, _lastAddress) = (best, address);
             logger.ClientMoved(best.State!.Replica, best.Address);
-            old?.Retire("the client has moved", isUnwell: RankOf(old) > RankOf(best));
+            old?.Leave(isWorse);
             _ = Interlocked.Exchange(ref _moved, new(TaskCreationOptions.RunContinuationsAsynchronously))
                 .TrySetResult();
         }
@@ -192,13 +202,22 @@ internal sealed class ReplicaLink(
 
     /// <summary>0 for a replica that serves everything. A missing service is worse than one without a quorum.</summary>
     private int RankOf(Connection connection) => !connection.IsUsable ? int.MaxValue
-        : services.Sum(name => connection.Find(name) switch { null => 2, { Problem: "" } => 0, _ => 1 });
+        : services.Sum(name => connection.Find(name) switch
+        {
+            null => 2,
+            { Problem: "" } when !HasStalled(connection, name) => 0,
+            _ => 1,
+        });
+
+    /// <summary>A new connection to the same replica would fare no better.</summary>
+    private bool HasStalled(Connection connection, string service) =>
+        Current is { } current && current.State!.Replica == connection.State!.Replica && current.HasStalled(service);
 
     private string DescribeProblems(Connection connection) => string.Join(", and ", services
         .Select(name => connection.Find(name) switch
         {
             null => $"runs a release without {name}",
-            { Problem: "" } => null,
+            { Problem: "" } => HasStalled(connection, name) ? $"does not answer the calls of {name}" : null,
             var state => $"cannot read {name} ({state.Problem})",
         })
         .OfType<string>());

@@ -22,15 +22,17 @@ namespace CoreEngine.Clients.Transport;
 internal sealed class GrpcClientStream : IClientStream
 {
     private readonly EndPoint _address;
+    private readonly HostNames _names;
     private readonly PeerCertificateValidator? _validator;
     private readonly GrpcChannel _channel;
     private readonly AsyncDuplexStreamingCall<Calls, Replies> _call;
     private volatile CountingStream? _socket;
+    private volatile bool _isResolving;
 
     [SuppressMessage("Reliability", "CA2000", Justification = "the channel owns the handler")]
-    internal GrpcClientStream(EndPoint address, ClusterId cluster, Credentials? credentials)
+    internal GrpcClientStream(EndPoint address, ClusterId cluster, Credentials? credentials, HostNames names)
     {
-        _address = address;
+        (_address, _names) = (address, names);
         var handler = new SocketsHttpHandler
         {
             ConnectCallback = (_, token) => ConnectAsync(token),
@@ -57,6 +59,10 @@ internal sealed class GrpcClientStream : IClientStream
     }
 
     public long Progress => _socket?.Reads ?? 0;
+
+    public bool IsResolving => _isResolving;
+
+    public string? NameProblem { get; private set; }
 
     public Task SendAsync(Calls message) => _call.RequestStream.WriteAsync(message);
 
@@ -93,7 +99,7 @@ internal sealed class GrpcClientStream : IClientStream
     private async ValueTask<Stream> ConnectAsync(CancellationToken token)
     {
         (IPAddress[] all, int port) = _address is DnsEndPoint name
-            ? (await Dns.GetHostAddressesAsync(name.Host, token).ConfigureAwait(false), name.Port)
+            ? (await ResolveAsync(name.Host, token).ConfigureAwait(false), name.Port)
             : ([((IPEndPoint)_address).Address], ((IPEndPoint)_address).Port);
         Ambient.Random.Shuffle(all);
         Exception failure = new SocketException((int)SocketError.HostNotFound);
@@ -111,6 +117,14 @@ internal sealed class GrpcClientStream : IClientStream
         }
 
         throw failure;
+    }
+
+    private async Task<IPAddress[]> ResolveAsync(string host, CancellationToken token)
+    {
+        _isResolving = true;
+        (IPAddress[] all, NameProblem) = await _names.ResolveAsync(host, token).ConfigureAwait(false);
+        _isResolving = false;
+        return all;
     }
 
     private sealed class CountingStream(Socket socket) : NetworkStream(socket, ownsSocket: true)

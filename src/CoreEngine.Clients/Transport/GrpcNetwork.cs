@@ -10,8 +10,10 @@ namespace CoreEngine.Clients.Transport;
 /// <summary>gRPC over HTTP/2, with mutual TLS 1.3 if there are certificates.</summary>
 internal sealed class GrpcNetwork : IClientNetwork
 {
+    private readonly HostNames _names = new(Dns.GetHostAddressesAsync);
+
     public IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials) =>
-        new GrpcClientStream(address, cluster, credentials);
+        new GrpcClientStream(address, cluster, credentials, _names);
 
     public Task<IAsyncDisposable> ListenAsync(PortOptions options, ICallServer server) => Ambient.IsSimulated
         ? throw new NotSupportedException("A simulated network has no clients. Remove ClientAddress in this test.")

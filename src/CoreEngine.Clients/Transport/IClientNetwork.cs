@@ -61,4 +61,10 @@ internal interface IClientStream : IMessageStream<Calls, Replies>
 {
     /// <summary>Rises whenever bytes arrive, also in the middle of a large message.</summary>
     long Progress { get; }
+
+    /// <summary>The replica's name is being looked up. That wait has its own limit.</summary>
+    bool IsResolving => false;
+
+    /// <summary>Why the address is that of an earlier lookup, or null.</summary>
+    string? NameProblem => null;
 }

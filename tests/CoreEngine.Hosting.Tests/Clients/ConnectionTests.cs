@@ -17,7 +17,7 @@ public sealed class ConnectionTests
     public async Task A_call_that_has_waited_to_be_sent_carries_the_time_at_which_it_was_queued()
     {
         var stream = new HeldStream();
-        var connection = new Connection(new IPEndPoint(IPAddress.Loopback, 1), stream, "shop");
+        var connection = new Connection(new IPEndPoint(IPAddress.Loopback, 1), stream, "shop", new(), Ambient.Time);
         await connection.Opened;
         connection.Start(new(new() { Service = "first" }, 1, mayRepeat: true));
         await Ambient.Delay(100);

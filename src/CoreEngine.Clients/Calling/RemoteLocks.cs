@@ -57,21 +57,39 @@ internal sealed class RemoteLocks(Caller caller, string service) : ILockTranspor
         var bytes = new ArrayBufferWriter<byte>();
         command.Write(bytes);
         var request = new LockCall { Operation = Operation.Send, Command = Bytes.Share(bytes.WrittenMemory) };
-        return ReplyOf(await CallAsync(request, cancellationToken).ConfigureAwait(false));
+        Answer answer = await CallAsync(request, cancellationToken).ConfigureAwait(false);
+
+        // Giving up either would end the session with all its locks. Its lease bounds the repeats.
+        bool mustPersist = command.Operation is LockOperation.Renew or LockOperation.Release;
+        return mustPersist && answer.Reply?.Failure is not null ? new(LockStatus.Unknown) : ReplyOf(answer);
     }
 
-    public async ValueTask<LockReply> WatchAsync(
-        SessionKey session, ulong request, CancellationToken cancellationToken) =>
-        ReplyOf(await CallAsync(About(Operation.Watch, session, [request]), cancellationToken).ConfigureAwait(false));
+    public LockReply? BeginWait(out IDisposable? slot) => (slot = caller.Watches.TryTake()) is null
+        ? new(LockStatus.LimitReached, Detail: WatchSlots.Full)
+        : null;
+
+    /// <remarks>A watch that no replica has answered says nothing of the request, so only the watch is repeated.
+    /// </remarks>
+    public async ValueTask<LockReply> WatchAsync(SessionKey session, ulong request, CancellationToken cancellationToken)
+    {
+        Answer answer =
+            await CallAsync(About(Operation.Watch, session, [request]), cancellationToken).ConfigureAwait(false);
+        if (answer.Reply is not null || HasEnded)
+        {
+            return ReplyOf(answer);
+        }
+
+        await Ambient.Delay(answer.MayHaveRun ? 0 : CheckMs, cancellationToken).ConfigureAwait(false);
+        return new(LockStatus.Queued);
+    }
 
     public async ValueTask<(LockRequest[]? All, LockReply Failure)> ListAsync(CancellationToken cancellationToken)
     {
-        LockResult? result = await CallAsync(new() { Operation = Operation.List }, cancellationToken)
-            .ConfigureAwait(false);
-        LockReply reply = ReplyOf(result);
+        Answer answer = await CallAsync(new() { Operation = Operation.List }, cancellationToken).ConfigureAwait(false);
+        LockReply reply = ReplyOf(answer);
         return reply.Status != LockStatus.Ok ? (null, reply with { Detail = reply.Detail ?? TimedOut().Detail }) : (
             [
-                .. result!.Entries.Select(static it =>
+                .. answer.Reply!.Lock.Entries.Select(static it =>
                     new LockRequest(it.Name, it.Token, it.LeaseMs, new(it.Session, it.Nonce), it.Request)),
             ],
             reply);
@@ -80,20 +98,21 @@ internal sealed class RemoteLocks(Caller caller, string service) : ILockTranspor
     private static LockCall About(Operation operation, SessionKey session, IEnumerable<ulong> requests) =>
         new() { Operation = operation, Session = session.Id, Nonce = session.Nonce, Requests = { requests } };
 
-    private LockReply ReplyOf(LockResult? result) =>
-        result is not null ? new((LockStatus)result.Status, result.Value, result.Detail is "" ? null : result.Detail)
-        : HasEnded ? TimedOut()
-        : new(LockStatus.Unknown);
+    private LockReply ReplyOf(in Answer answer) => answer.Reply switch
+    {
+        { Lock: { } it } => new((LockStatus)it.Status, it.Value, it.Detail is "" ? null : it.Detail),
+        { Failure: { } it } => new(LockStatus.Unavailable, Detail: $"The call threw on the replica: {it.Message}"),
+        _ => HasEnded ? TimedOut() : new(LockStatus.Unknown),
+    };
 
-    private async Task<LockResult?> CallAsync(LockCall request, CancellationToken token) =>
-        (await caller.CallAsync(new() { Service = service, Lock = request }, Once, token).ConfigureAwait(false))
-            .Reply?.Lock;
+    private Task<Answer> CallAsync(LockCall request, CancellationToken token) =>
+        caller.CallAsync(new() { Service = service, Lock = request }, Once, token);
 
     private async Task CheckAsync()
     {
         await Ambient.Delay(CheckMs).ConfigureAwait(false);
         (SessionKey session, LockCall request) = TakeHeld();
-        if (await CallAsync(request, default).ConfigureAwait(false) is { } result)
+        if ((await CallAsync(request, default).ConfigureAwait(false)).Reply?.Lock is { } result)
         {
             lock (_gate)
             {

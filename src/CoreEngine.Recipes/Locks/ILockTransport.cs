@@ -28,6 +28,14 @@ internal interface ILockTransport
     /// <summary>Makes one attempt to commit a command.</summary>
     ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken);
 
+    /// <summary>Reserves what a queued request needs for all its watches. The caller disposes the slot.</summary>
+    /// <returns>Why the request cannot wait, or null.</returns>
+    LockReply? BeginWait(out IDisposable? slot)
+    {
+        slot = null;
+        return null;
+    }
+
     /// <summary>Waits for the grant or end of a queued request. It may also return Queued, to be called again, or
     /// Unknown, to have the Acquire command repeated.</summary>
     ValueTask<LockReply> WatchAsync(SessionKey session, ulong request, CancellationToken cancellationToken);

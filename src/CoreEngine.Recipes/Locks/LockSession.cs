@@ -96,6 +96,7 @@ internal sealed class LockSession
         using var call = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _ended.Token);
         LockReply reply = default;
         LockHandle? handle = null;
+        bool wasQueued = false;
         try
         {
             ValueTask<LockReply> sent;
@@ -108,6 +109,7 @@ internal sealed class LockSession
             reply = await sent.ConfigureAwait(LockThread.IsCurrent);
             if (reply.Status == LockStatus.Queued)
             {
+                wasQueued = true;
                 reply = await WaitAsync(command, waiting, call.Token).ConfigureAwait(LockThread.IsCurrent);
             }
 
@@ -126,7 +128,8 @@ internal sealed class LockSession
         {
             if (handle is null)
             {
-                bool mayExist = reply.Status is LockStatus.Unknown or LockStatus.Queued or LockStatus.Unavailable;
+                bool mayExist = reply.Status is LockStatus.Unknown or LockStatus.Queued or LockStatus.Unavailable
+                    || (wasQueued && reply.Status == LockStatus.LimitReached);
                 _ = LeaveAsync(mayExist ? command.Argument : 0);
             }
         }
@@ -186,6 +189,12 @@ internal sealed class LockSession
 
     private async ValueTask<LockReply> WaitAsync(LockCommand command, CancellationToken waiting, CancellationToken call)
     {
+        if (_transport.BeginWait(out IDisposable? reserved) is { } refusal)
+        {
+            return refusal;
+        }
+
+        using IDisposable? slot = reserved;
         using var either = CancellationTokenSource.CreateLinkedTokenSource(waiting, call);
         LockReply reply;
         do

@@ -25,12 +25,17 @@ internal sealed class CacheCaller(Caller caller, SharedService service, CacheOpt
     internal static CacheRequest RequestOf(Operation operation, string key) =>
         new() { Operation = operation, Key = Bytes.OfText(key) };
 
+    internal Task<CacheReply> CallAsync(CacheRequest request, CancellationToken token) =>
+        CallAsync(request, renew: null, token);
+
+    /// <param name="renew">See <see cref="CallTerms.Renew"/>.</param>
     /// <exception cref="TimeoutException">No replica has answered.</exception>
-    internal async Task<CacheReply> CallAsync(CacheRequest request, CancellationToken token)
+    internal async Task<CacheReply> CallAsync(CacheRequest request, Action<Call>? renew, CancellationToken token)
     {
         bool isRead = request.Operation is Operation.Get or Operation.Refresh;
         var call = new Call { Service = _service, Cache = request };
-        Answer answer = await caller.CallAsync(call, new(Timeout, isRead), token).ConfigureAwait(false);
+        Answer answer = await caller.CallAsync(call, new(Timeout, isRead) { Renew = renew }, token)
+            .ConfigureAwait(false);
         string doubt = answer.MayHaveRun && !isRead ? ", and a write may still take effect" : "";
         return answer.Checked?.Cache
             ?? throw new TimeoutException($"The cache '{service.Name}' did not answer{doubt}: {answer.Cause}.");

@@ -24,8 +24,12 @@ internal sealed class RemoteCache(CacheCaller cache) : ICacheAccess
         CacheRequest request = CacheCaller.RequestOf(
             command.Operation == CacheOperation.Set ? Operation.Set : Operation.Remove, command.Key);
         request.Value = Bytes.Share(value.ToArray());
-        request.RelativeMs = command.RelativeTo(Ambient.UtcNow.ToUnixTimeMilliseconds(), logTime: 0).Relative;
+        request.RelativeMs = LifeOf(command);
         request.SlidingMs = command.Sliding;
-        return cache.CallAsync(request, call.Token);
+        return cache.CallAsync(
+            request, command.Absolute == 0 ? null : it => it.Cache.RelativeMs = LifeOf(command), call.Token);
     }
+
+    private static long LifeOf(in CacheCommand command) =>
+        command.RelativeTo(Ambient.UtcNow.ToUnixTimeMilliseconds(), logTime: 0).Relative;
 }

@@ -210,7 +210,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
             Snapshots = snapshots,
             Recovery = recovery,
         };
-        Loop = ShardBuilder.Create(setup, watchesPeers: world.Network.Real is not null);
+        Loop = ShardBuilder.Create(setup, watchesPeers: world.Options.WatchesPeers || world.Network.Real is not null);
         Machine = MachineMaker();
         uint[] members = [.. InitialMembers()];
         GroupRuntime runtime = GroupOpening.Create(
@@ -343,6 +343,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     internal Task<Receipt> ProposeAsync(ulong value, Model.Durability level = Model.Durability.QuorumDurable)
     {
         world.Trace.Add(world.Now, TraceKind.Proposed, id, value, 0);
+        world.Committed.Propose(this, value);
         ValueTask<Receipt> pending = Group.ProposeAsync(world.BytesOf(value), level);
         _again = true;
         return Watch(value, pending);

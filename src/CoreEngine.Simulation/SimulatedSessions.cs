@@ -107,6 +107,7 @@ internal sealed class SimulatedSessions(World world)
         Client? client, SimulatedReplica replica, ulong session, ulong sequence, ulong value, bool isRetried)
     {
         world.Trace.Add(world.Now, TraceKind.Proposed, replica.Id, value, sequence);
+        world.Committed.Propose(replica, value);
         var terms = new ProposalTerms(EntryIdentity.OfSession(session, sequence), isRetried);
         return AskAsync(client, replica, terms, world.BytesOf(value), value);
     }

@@ -55,6 +55,9 @@ internal sealed record WorldOptions
     /// <summary>After how long an undecided proposal ends as Unknown.</summary>
     public int ProposalTimeoutMs { get; init; } = 10_000;
 
+    /// <summary>Replicas ping each other, as they always do on real links. Forwards then carry deadlines.</summary>
+    public bool WatchesPeers { get; init; }
+
     /// <summary>When replicas take snapshots, and how much log they keep.</summary>
     /// <remarks>Uncompressed, so that a run does not depend on the installed compression library.</remarks>
     public SnapshotOptions Snapshots

@@ -154,9 +154,12 @@ internal readonly record struct Hello(
     /// <summary>Feature bit: the sender opens the documents' control group when a peer bootstraps it.</summary>
     internal const ulong JoinsControl = 1 << 3;
 
+    /// <summary>Feature bit: the sender reads the deadline of a Forward frame.</summary>
+    internal const ulong TakesDeadlines = 1 << 4;
+
     /// <summary>This side's feature bits. Only TLS connections need to move.</summary>
     internal static ulong FeaturesOf(TransportOptions options) =>
-        KnowsHistories | JoinsControl | (options.Credentials is null ? 0 : CanMove);
+        KnowsHistories | JoinsControl | TakesDeadlines | (options.Credentials is null ? 0 : CanMove);
 
     /// <summary>Writes the whole frame.</summary>
     /// <param name="frame">At least <see cref="FrameBytes"/> bytes.</param>

@@ -4,7 +4,7 @@ namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
 /// Checks that all replicas apply the same command at each index and reach the same state, across crashes. Acknowledged
-/// commands must persist, and none may be applied twice.
+/// commands must persist, none may be applied twice, and those of one replica keep their order.
 /// </summary>
 internal sealed class HistoryChecker(World world)
 {
@@ -12,6 +12,11 @@ internal sealed class HistoryChecker(World world)
     private readonly Dictionary<ulong, ulong> _placed = [];
     private readonly Dictionary<ulong, ulong> _digests = [];
     private readonly (int BootId, int Count)[] _seen = new (int, int)[world.Options.Replicas + 1];
+
+    /// <summary>Who proposed each value, and as which call. Null if it was proposed again, in any order.</summary>
+    private readonly Dictionary<ulong, ((uint Replica, int BootId) Origin, long Call)?> _proposed = [];
+    private readonly Dictionary<(uint Replica, int BootId), (long Call, ulong Value)> _lastApplied = [];
+    private long _calls;
 
     /// <summary>Values whose proposers received Committed, with their index.</summary>
     internal Dictionary<ulong, ulong> Acknowledged { get; } = [];
@@ -44,6 +49,10 @@ internal sealed class HistoryChecker(World world)
                 $"replica {replica.Id} has a different state after index {last}");
         }
     }
+
+    /// <summary>Called before a value is proposed.</summary>
+    internal void Propose(SimulatedReplica replica, ulong value) =>
+        _proposed[value] = _proposed.ContainsKey(value) ? null : ((replica.Id, replica.BootId), ++_calls);
 
     /// <summary>Called when a proposer receives Committed.</summary>
     internal void Acknowledge(ulong value, in Receipt receipt)
@@ -101,6 +110,7 @@ internal sealed class HistoryChecker(World world)
                 Monitor.Once,
                 _placed.TryAdd(value, index),
                 $"value {value} appears twice: at {_placed[value]} and at {index}");
+            CheckOrder(value);
             return;
         }
 
@@ -113,5 +123,18 @@ internal sealed class HistoryChecker(World world)
             Monitor.StateMachineSafety,
             knownBefore == before,
             $"replica {replica.Id} applied {index} right after {before}, another after {knownBefore}");
+    }
+
+    private void CheckOrder(ulong value)
+    {
+        if (_proposed.GetValueOrDefault(value) is var (origin, call))
+        {
+            (long lastCall, ulong lastValue) = _lastApplied.GetValueOrDefault(origin);
+            world.Check(
+                Monitor.OriginOrder,
+                call > lastCall,
+                $"value {value} takes effect after {lastValue}, which replica {origin.Replica} proposed later");
+            _lastApplied[origin] = (call, value);
+        }
     }
 }

@@ -49,6 +49,8 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor Once { get; } = new("at most once", Monitoring.Component.Externalization);
 
+    internal static Monitor OriginOrder { get; } = new("origin order", Monitoring.Component.Externalization);
+
     internal static Monitor SessionResult { get; } = new("session answer", Monitoring.Component.Externalization);
 
     internal static Monitor SessionTable { get; } = new("session table", Monitoring.Component.Machine);

@@ -56,6 +56,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
     /// </summary>
     internal void EndUnknown(ulong index)
     {
+        proposals.Order?.LoseTrack();
         while (proposals.Pending.TryTake(index, out PendingEntry entry))
         {
             proposals.Decide(entry.Correlation, Receipts.Unknown(), default);
@@ -146,6 +147,12 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         }
 
         group.Shard.Counters.Superseded++;
+        if (source.Retry is not null && (source.Stage != ProposalStage.InLog || source.Details.LastTerm != entry.Term))
+        {
+            // That attempt was given up before, and the next one may take effect.
+            return;
+        }
+
         var refusal = new Refusal(RefusalCode.Superseded, entry.Index, term);
         proposals.Decide(source, Receipts.Refused(refusal), default);
     }

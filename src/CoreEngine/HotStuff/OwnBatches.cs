@@ -106,7 +106,11 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
                 continue;
             }
 
-            _ = hasIdentity ? group.Proposals.Dequeue(proposal) : null;
+            if (!hasIdentity || group.Proposals.Dequeue(proposal) is null)
+            {
+                group.Proposals.Order?.Pass();
+            }
+
             CommandBatch.WriteCommand(batch.Body, proposal.Kind, proposal.Payload);
             batch.Waiters.Add((correlation, hasIdentity));
         }

@@ -77,5 +77,6 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
         group.Fault is not null
         || (group.OwesPeers?.Invoke() != true && !group.Driver.DelaysClose && group.Queue.Bytes == 0
             && group.Backlog.IsEmpty
+            && !group.Proposals.HasRetries
             && group.Pending.Undecided + group.Proposals.TrackedInLog + group.Proposals.Forwarded == 0);
 }

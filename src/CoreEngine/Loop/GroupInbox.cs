@@ -82,7 +82,14 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         source.Cell.Level = level;
         source.Cell.Mode = terms.Mode;
         source.Cell.IsSampled = terms.Identity.Kind != EntryFlags.SessionControl && IsSampled(source.Correlation);
-        if (!Compressor.TryEnqueue(_queue, source.Correlation, terms.Identity, command, level))
+        QueueMarks marks = QueueMarks.None;
+        if (terms.Identity.Kind == EntryFlags.Key || CallDeadline.IsSet)
+        {
+            CallDeadline.Attach(_slots.Group, source);
+            marks = QueueMarks.Tracked;
+        }
+
+        if (!Compressor.TryEnqueue(_queue, source.Correlation, terms.Identity, command, level, marks))
         {
             source.Withdraw();
             return Refused(new Refusal(RefusalCode.QueueFull, (ulong)_slots.InUse));

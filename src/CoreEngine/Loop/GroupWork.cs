@@ -36,7 +36,7 @@ internal sealed class GroupWork(EngineLoop loop)
     internal bool TakeProposals(GroupRuntime group)
     {
         group.Proposals.UpdateAge();
-        if (!MayTakeProposals(group) && group.QueueHeldSince == 0)
+        if (!MayTakeProposals(group) && group.QueueHeldSince == 0 && !group.Proposals.HasRetries)
         {
             return false;
         }
@@ -60,7 +60,7 @@ internal sealed class GroupWork(EngineLoop loop)
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
         && (HasWork(group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld
             || group.Applier.HasMore || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
-            || group.Stages.All.Any(static stage => stage.IsBusy));
+            || group.Stages.All.Any(static stage => stage.IsBusy) || group.Proposals.HasRetries);
 
     /// <summary>The durable position from which the log may serve a group; <see cref="ulong.MaxValue"/> if the group
     /// does not wait for it.</summary>

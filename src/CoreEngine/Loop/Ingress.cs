@@ -43,14 +43,18 @@ internal static class Ingress
     /// <summary>Submits queued proposals, once <see cref="GroupWork.MayTakeProposals"/> allows it.</summary>
     internal static bool Propose(EngineLoop loop, GroupRuntime group)
     {
+        if (group.Proposals.Order is { } order && !order.TryOpen(group.Core.Status))
+        {
+            return Hold(loop, group, WhyHeld(group, RefusalCode.TransferInProgress));
+        }
+
         bool any = false;
         int credit = GroupCredits.TurnBytesMax;
         AdmissionWindow? window = WindowOf(group);
-        while (group.Queue.Bytes > 0 && credit > 0)
+        while ((group.Queue.Bytes > 0 || group.Proposals.HasRetries) && credit > 0)
         {
-            long room = window?.Room ?? long.MaxValue;
-            int bytesMax = int.Min(ProposalBatchBytesMax, group.Proposals.OldestBytes);
-            Span<byte> batch = group.Queue.Peek((int)long.Clamp(room, 0, bytesMax));
+            Span<byte> batch = Peek(group, window?.Room ?? long.MaxValue, out long deadline);
+            bool isRetry = group.Proposals.HasRetries;
             if (batch.IsEmpty)
             {
                 break;
@@ -64,13 +68,17 @@ internal static class Ingress
                 return true;
             }
 
-            if (group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch))
+            bool isLate = deadline != 0 && loop.Shard.FreshNow() >= deadline;
+            if (isLate || (group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch)))
             {
                 group.QueueHeldSince = 0;
-                return TryRefuse(group, batch.Length, new Refusal(RefusalCode.LinkFull, group.Core.Status.Leader));
+                Refuse(group, batch, isRetry, WhyHeld(group, isLate ? RefusalCode.QueueFull : RefusalCode.LinkFull));
+                return true;
             }
 
+            group.Proposals.BatchDeadline = deadline;
             int taken = Submit(group, window, batch, out Refusal refusal);
+            group.Proposals.BatchDeadline = 0;
             if (taken == 0)
             {
                 return Hold(loop, group, refusal) || any;
@@ -78,11 +86,12 @@ internal static class Ingress
 
             any = true;
             group.QueueHeldSince = 0;
-            group.Queue.Consume(taken);
-            group.Proposals.UpdateAge();
+            Consume(group, taken, isRetry);
             credit -= taken;
         }
 
+        // Retries that held the queue may have timed out, or been passed.
+        group.QueueHeldSince = group.Queue.Bytes == 0 && !group.Proposals.HasRetries ? 0 : group.QueueHeldSince;
         return any;
     }
 
@@ -90,6 +99,7 @@ internal static class Ingress
     internal static void RefuseAll(GroupRuntime group, Refusal refusal)
     {
         group.QueueHeldSince = 0;
+        group.Proposals.Order?.RefuseRetries(refusal);
         while (TryRefuse(group, int.MaxValue, refusal))
         {
             // The queue may wrap around, or span several rings.
@@ -201,6 +211,44 @@ internal static class Ingress
         return window;
     }
 
+    /// <summary>The next batch: retries, or else the head of the queue.</summary>
+    /// <param name="deadline">0 if the batch has only the queue's.</param>
+    private static Span<byte> Peek(GroupRuntime group, long room, out long deadline)
+    {
+        GroupProposals proposals = group.Proposals;
+        int bytesMax = (int)long.Clamp(room, 0, ProposalBatchBytesMax);
+        if (proposals.HasRetries && proposals.Order!.PeekRetries(bytesMax, out deadline) is { IsEmpty: false } retries)
+        {
+            return retries;
+        }
+
+        deadline = 0;
+        Span<byte> batch = group.Queue.Peek(int.Min(bytesMax, proposals.OldestBytes));
+        return proposals.HasCallDeadlines
+            ? batch[..CallDeadline.Split(proposals, batch, proposals.Shard.FreshNow(), out deadline)]
+            : batch;
+    }
+
+    private static void Consume(GroupRuntime group, int bytes, bool isRetry)
+    {
+        if (isRetry)
+        {
+            group.Proposals.Order!.DropSent();
+            return;
+        }
+
+        group.Queue.Consume(bytes);
+        group.Proposals.UpdateAge();
+    }
+
+    /// <summary>A missing leader explains more than the given cause.</summary>
+    private static Refusal WhyHeld(GroupRuntime group, RefusalCode cause) => group.Core.Status.Leader switch
+    {
+        0 => new Refusal(RefusalCode.NoLeader),
+        var leader when !group.Options.Forward && !group.IsLeader => new Refusal(RefusalCode.NotLeader, leader),
+        var leader => new Refusal(cause, cause == RefusalCode.QueueFull ? (ulong)group.Slots.InUse : leader),
+    };
+
     private static int Submit(GroupRuntime group, AdmissionWindow? window, Span<byte> batch, out Refusal refusal)
     {
         if (window is { Outstanding: > 0 } && batch.Length > window.Room)
@@ -257,14 +305,18 @@ internal static class Ingress
             return false;
         }
 
+        Refuse(group, batch, isRetry: false, refusal);
+        return true;
+    }
+
+    private static void Refuse(GroupRuntime group, ReadOnlySpan<byte> batch, bool isRetry, Refusal refusal)
+    {
         var reader = new ProposalReader(batch);
         while (reader.TryRead(out Proposal proposal))
         {
             group.Proposals.Decide(proposal.Origin.Correlation, Receipts.Refused(refusal), default);
         }
 
-        group.Queue.Consume(batch.Length);
-        group.Proposals.UpdateAge();
-        return true;
+        Consume(group, batch.Length, isRetry);
     }
 }

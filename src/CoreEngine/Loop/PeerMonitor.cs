@@ -22,6 +22,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     private const long SilenceNs = 3_000_000_000;
     private const long SecondNs = 1_000_000_000;
     private const long ClockLifetimeNs = 60 * SecondNs;
+    private const int LeadFadeParts = 16;
 
     /// <summary>A new connection is pinged back to back this often, to fill the estimator.</summary>
     private const int FirstPings = 3;
@@ -47,6 +48,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
             Contact contact = Find(change.Peer)!;
             contact.Clock.Reconnect();
+            contact.PingedNs = 0;
             contact.RecordContact(shard.Now);
             (contact.EchoedNs, contact.PingsOwed) = (shard.Now - 1, FirstPings - 1);
             Ping(change.Peer);
@@ -89,6 +91,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         if (message.IsPing)
         {
             contact?.ZoneHash = message.ZoneHash;
+            contact?.RecordPing(long.CreateSaturating(message.SentNs), shard.FreshNow());
             Send(message.Echo(shard.Replica, uint.CreateSaturating(shard.WallNs / SecondNs)));
         }
         else if (message.IsEcho && contact is not null)
@@ -100,6 +103,10 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
         return true;
     }
+
+    /// <summary>A lower bound on how far a peer's monotonic clock is ahead of ours; null before its first ping.
+    /// </summary>
+    internal long? LeadOf(uint replica) => Find(replica)?.LeadNs;
 
     /// <summary>Any thread: whether a replica is reachable, and since when, in monotonic nanoseconds.</summary>
     internal (bool IsUp, long SinceNs) ReachOf(uint replica)
@@ -229,6 +236,10 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         /// <summary>See <see cref="ConfirmedClock"/>. Null until the peer has reported its clock.</summary>
         internal long? ClockOffsetNs;
 
+        /// <summary>When the last ping arrived; 0 if none has on this connection.</summary>
+        internal long PingedNs;
+        internal long? LeadNs;
+
         /// <summary>The bytes received since <see cref="EndPeriod"/>.</summary>
         internal long PeriodBytes;
         private long _periodStartNs;
@@ -241,6 +252,13 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
             long elapsedNs = long.Max(PeriodNs, nowNs - long.Max(_periodStartNs, UpNs));
             ReceiveRate = ((3 * ReceiveRate) + (long)(PeriodBytes * 1e9 / elapsedNs)) / 4;
             (_periodStartNs, PeriodBytes) = (nowNs, 0);
+        }
+
+        /// <summary>A delay only lowers a reading, so the highest counts. It fades, because clocks drift.</summary>
+        internal void RecordPing(long sentNs, long nowNs)
+        {
+            long keptNs = PingedNs == 0 ? long.MinValue : LeadNs!.Value - ((nowNs - PingedNs) / LeadFadeParts);
+            (LeadNs, PingedNs) = (long.Max(keptNs, long.Min(sentNs, long.MaxValue / 2) - nowNs), nowNs);
         }
 
         internal bool IsReachable(long nowNs) => IsConnected && nowNs - ContactNs < SilenceNs;

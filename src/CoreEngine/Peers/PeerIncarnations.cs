@@ -80,6 +80,8 @@ internal sealed class PeerIncarnations
     /// <summary>Whether a peer is known to have <see cref="Hello.JoinsControl"/>.</summary>
     internal bool JoinsControl(uint replica) => Has(replica, Hello.JoinsControl) == true;
 
+    internal bool TakesDeadlines(uint replica) => Has(replica, Hello.TakesDeadlines) == true;
+
     internal void RecordFeatures(uint replica, ulong features) => _features[replica] = features;
 
     /// <summary>Any thread: whether a replica may connect.</summary>

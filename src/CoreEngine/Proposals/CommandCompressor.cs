@@ -48,16 +48,18 @@ internal sealed class CommandCompressor(bool isWanted)
         ulong correlation,
         in EntryIdentity identity,
         ReadOnlySpan<byte> command,
-        Durability level)
+        Durability level,
+        QueueMarks marks = QueueMarks.None)
     {
         if (command.Length < BytesMin || !Volatile.Read(ref _isAgreed)
             || !TakeAttempt() || TryPack(command, out int length) is not { } packed)
         {
-            return queue.TryEnqueue(correlation, identity, command, level);
+            return queue.TryEnqueue(correlation, identity, command, level, marks);
         }
 
         _sincePacked = 0;
-        bool isQueued = queue.TryEnqueue(correlation, identity, packed.AsSpan(0, length), level, QueueMarks.Packed);
+        marks |= QueueMarks.Packed;
+        bool isQueued = queue.TryEnqueue(correlation, identity, packed.AsSpan(0, length), level, marks);
         ArrayPool<byte>.Shared.Return(packed);
         return isQueued;
     }

@@ -8,17 +8,13 @@ namespace CoreEngine.Proposals;
 /// </remarks>
 internal sealed class ForwardFence
 {
-    private ulong _lastBeforeBreak;
     private ulong _earlierFence;
     private ulong _fence;
 
     /// <summary>The term of the leader that answered, or 0, and the last frame that it had received.</summary>
     private (ulong Term, ulong Received) _answer;
 
-    internal void LinkBroke(ulong lastFrame) => _lastBeforeBreak = lastFrame;
-
-    internal void Sent(ulong fence) =>
-        (_lastBeforeBreak, _earlierFence, _fence, _answer) = (fence, _fence, fence, default);
+    internal void Sent(ulong fence) => (_earlierFence, _fence, _answer) = (_fence, fence, default);
 
     /// <returns>False for the answer to another fence.</returns>
     internal bool TryAnswer(ulong fence, ulong term, ulong received)
@@ -32,12 +28,12 @@ internal sealed class ForwardFence
         proposal.ForwardedTerm == _answer.Term && proposal.ForwardedIn > _answer.Received
         && proposal.ForwardedIn < _fence;
 
-    /// <summary>The proposal may be lost. Only one that can be retried is abandoned before the link is back.</summary>
+    /// <summary>The proposal may be lost.</summary>
     internal bool IsInDoubt(ProposalDetails proposal)
     {
         // A gap can only precede an earlier fence.
         bool hasArrived = proposal.ForwardedTerm == _answer.Term && proposal.ForwardedIn > _earlierFence
             && proposal.ForwardedIn <= _answer.Received;
-        return !hasArrived && proposal.ForwardedIn <= (proposal.Retry is null ? _fence : _lastBeforeBreak);
+        return !hasArrived && proposal.ForwardedIn <= _fence;
     }
 }

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
@@ -48,8 +49,20 @@ internal sealed class GroupProposals
     /// <summary>Null until a link to the leader has broken under forwarded proposals.</summary>
     internal ForwardFence? Fence { get; set; }
 
-    /// <summary>When the proposals at the head of the queue time out. Monotonic nanoseconds.</summary>
-    internal long HeadDeadline => (QueuedSinceNs == 0 ? Shard.Now : QueuedSinceNs) + Shard.ProposalTimeoutNs;
+    /// <summary>Null while the group is idle, and until a proposal has left the fast path.</summary>
+    internal ProposalOrder? Order { get; private set; }
+
+    internal bool HasRetries => Order is { HasRetries: true };
+
+    /// <summary>Some proposal has had a <see cref="CallDeadline"/>. Its caller sets this before the enqueue.</summary>
+    internal bool HasCallDeadlines { get; set; }
+
+    /// <summary>While a batch is submitted, its own deadline if it has one; otherwise 0.</summary>
+    internal long BatchDeadline { get; set; }
+
+    /// <summary>When the next proposals to leave time out. Monotonic nanoseconds.</summary>
+    internal long HeadDeadline => BatchDeadline != 0 ? BatchDeadline
+        : (QueuedSinceNs == 0 ? Shard.Now : QueuedSinceNs) + Shard.ProposalTimeoutNs;
 
     /// <summary>The group is listed in <see cref="ProposingGroups"/>, which alone sets this.</summary>
     internal bool IsProposing { get; set; }
@@ -74,25 +87,52 @@ internal sealed class GroupProposals
         Queue.ReleaseBuffers();
         Pending.ReleaseBuffers();
         Age = QueuedSinceNs == 0 ? null : Age;
+        Order = Order is { IsIdle: false } || Forwarded + TrackedInLog > 0 ? Order : null;
         Window = Window is { Outstanding: > 0 } ? Window : null;
     }
 
-    /// <summary>Returns a dequeued proposal's source; null if it was queued again and decided meanwhile.</summary>
+    /// <summary>Begins an attempt. Returns null for an entry of the engine's own, for which no caller waits.</summary>
     internal ProposalSource? Dequeue(in Proposal proposal)
     {
         ProposalSource? source = Slots.Find(proposal.Origin.Correlation);
-        if (source is not { Stage: ProposalStage.Queued })
+        if (source is not { Stage: ProposalStage.Queued or ProposalStage.Retrying })
         {
             return null;
         }
 
-        if (source.Retry is { } retry)
+        (Order ??= new(this, Context.Core.Status.Term)).Begin(source);
+        Untrack(source);
+        source.Stage = ProposalStage.Queued;
+        source.Details.Deadline = HeadDeadline;
+        source.Retry?.Attempts += 1;
+        return source;
+    }
+
+    /// <summary>Retries a proposal that the leader has returned, or refuses it if it is late or was passed.</summary>
+    internal void TakeBack(ProposalSource source, in Proposal proposal, Refusal refusal)
+    {
+        Invariant.Holds(source.Stage == ProposalStage.Forwarded);
+        if (!Order!.End(source, mayTakeEffect: false) || Shard.Now >= source.Details.Deadline)
         {
-            retry.Attempts++;
-            retry.Deadline = long.Min(retry.Deadline, HeadDeadline);
+            Decide(source, Receipts.Refused(refusal), default);
+            return;
         }
 
-        return source;
+        Untrack(source);
+        source.Retry?.Attempts -= 1;
+        var identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
+        bool isPacked = (proposal.Kind & EntryFlags.Packed) != 0;
+        Order.Add(source, Pack(source, identity, proposal.Payload[identity.Bytes..], proposal.Level, isPacked), refusal);
+    }
+
+    /// <summary>Writes a retry in the queue's layout.</summary>
+    internal static byte[] Pack(
+        ProposalSource source, in EntryIdentity identity, ReadOnlySpan<byte> command, Durability level, bool isPacked)
+    {
+        byte[] bytes = new byte[ProposalReader.SizeOf(identity.Bytes + command.Length)];
+        ProposalReader.Write(bytes, new EntryOrigin(0, 0, source.Correlation), identity, command, level, isPacked);
+        bytes[ProposalReader.StateOffset] |= ProposalReader.TrackedBit;
+        return bytes;
     }
 
     /// <summary>Completes a proposal if it is still undecided. Its caller resumes at the end of the turn.</summary>
@@ -112,9 +152,30 @@ internal sealed class GroupProposals
             return;
         }
 
-        if (source.Stage is ProposalStage.InLog or ProposalStage.Forwarded || source.Details.IsRequeued)
+        bool isInOrder = Order?.End(source, mayTakeEffect: receipt.Outcome != Outcome.Refused) == true;
+        Untrack(source);
+        if (source.Retry is null)
         {
-            source.Details.IsRequeued = false;
+            End(source, receipt, reply);
+            return;
+        }
+
+        Receipt outcome = receipt;
+        if (!SessionRetry.TakesOver(this, source, isInOrder, ref outcome))
+        {
+            End(source, outcome, reply);
+        }
+    }
+
+    /// <summary>Not inlined, so that the receipt does not enlarge the fast path's stack frame.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    internal void EndSample(in ProposalCell cell, ulong correlation) =>
+        Context.Monitor!.EndProposal(Context.Name, correlation, cell.ToReceipt());
+
+    private void Untrack(ProposalSource source)
+    {
+        if (source.Stage is ProposalStage.InLog or ProposalStage.Forwarded)
+        {
             Tracker.AddTrackedInLog(source, source.Stage == ProposalStage.InLog ? -1 : 0);
             Tracker.Undecided.Remove(source);
         }
@@ -128,24 +189,7 @@ internal sealed class GroupProposals
             Forwarded--;
             Invariant.Holds(Forwarded >= 0);
         }
-
-        if (source.Retry is null)
-        {
-            End(source, receipt, reply);
-            return;
-        }
-
-        Receipt outcome = receipt;
-        if (!SessionRetry.TakesOver(this, source, ref outcome))
-        {
-            End(source, outcome, reply);
-        }
     }
-
-    /// <summary>Not inlined, so that the receipt does not enlarge the fast path's stack frame.</summary>
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    internal void EndSample(in ProposalCell cell, ulong correlation) =>
-        Context.Monitor!.EndProposal(Context.Name, correlation, cell.ToReceipt());
 
     private void End(ProposalSource source, in Receipt receipt, ReadOnlySpan<byte> reply)
     {

@@ -43,11 +43,12 @@ internal sealed class LostProposals(ShardContext shard)
         if (fence?.IsLost(details) == true)
         {
             var refusal = new Refusal(RefusalCode.LinkFull, group.Context.Core.Status.Leader);
-            group.Decide(source, isRetried ? Receipts.Unknown() : Receipts.Refused(refusal), default);
+            End(group, source, isLost: true, Receipts.Refused(refusal));
             return false;
         }
 
-        if (!HasAppliedLaterTerm(group.Context, term) && fence?.IsInDoubt(details) != true)
+        bool isFenced = HasAppliedLaterTerm(group.Context, term);
+        if (!isFenced && fence?.IsInDoubt(details) != true)
         {
             details.SuspectedSince = 0;
             return term < group.Context.Core.Status.Term;
@@ -61,11 +62,23 @@ internal sealed class LostProposals(ShardContext shard)
             return true;
         }
 
-        group.Decide(source, Receipts.Unknown(), default);
+        End(group, source, isFenced, Receipts.Unknown());
         return false;
     }
 
+    private static void End(GroupProposals group, ProposalSource source, bool isLost, in Receipt receipt)
+    {
+        if (isLost && source.Retry is not null)
+        {
+            SessionRetry.Lost(group, source);
+            return;
+        }
+
+        _ = isLost && group.Order!.End(source, mayTakeEffect: false);
+        group.Decide(source, receipt, default);
+    }
+
     /// <summary>Terms never decrease along the log, so no further entry of the given term can be applied.</summary>
-    private static bool HasAppliedLaterTerm(GroupContext group, ulong term) =>
+    internal static bool HasAppliedLaterTerm(GroupContext group, ulong term) =>
         group.Frontiers.Applied >= group.Suffix.BaseIndex && group.Suffix.TermAt(group.Frontiers.Applied) > term;
 }

@@ -17,7 +17,7 @@ internal sealed class ProposalDetails
     /// <summary>The next proposal in that list; null if last or unlisted.</summary>
     internal ProposalSource? Later { get; set; }
 
-    /// <summary>When the proposal times out, or is queued again if it is retrying. Monotonic nanoseconds.</summary>
+    /// <summary>When the proposal times out. Monotonic nanoseconds.</summary>
     internal long Deadline { get; set; }
 
     /// <summary>The sequence number of the frame that last forwarded it.</summary>
@@ -29,8 +29,14 @@ internal sealed class ProposalDetails
     /// <summary>Since when this attempt appears to be lost; 0 if it does not. Monotonic nanoseconds.</summary>
     internal long SuspectedSince { get; set; }
 
-    /// <summary>It is back in the queue, but still listed as undecided with its first deadline.</summary>
-    internal bool IsRequeued { get; set; }
+    /// <summary>Its place in the <see cref="ProposalOrder"/>, once it has left the queue.</summary>
+    internal ulong Number { get; set; }
+
+    /// <summary>The route of its open attempt; 0 if it has none.</summary>
+    internal ulong Route { get; set; }
+
+    /// <summary>The last <see cref="CallDeadline"/> in this slot, and the proposal to which it applies.</summary>
+    internal (ulong Correlation, long Deadline) Call { get; set; }
 
     /// <summary>The index of its newest entry. A retried proposal may be in the log more than once.</summary>
     internal ulong LastIndex { get; set; }

@@ -19,7 +19,7 @@ internal enum QueueMarks : byte
     /// <summary>The command is compressed.</summary>
     Packed = 1,
 
-    /// <summary>The shard already tracks the proposal, so it must not take the fast path.</summary>
+    /// <summary>The proposal has a deadline of its own, so it must not take the fast path.</summary>
     Tracked = 2,
 }
 

@@ -403,7 +403,7 @@ internal enum ProposalStage : byte
     /// <summary>Sent to the leader, which may have appended it.</summary>
     Forwarded,
 
-    /// <summary>An undecided session proposal that waits to be queued again.</summary>
+    /// <summary>Its attempt has failed, and it waits in the <see cref="ProposalOrder"/> for the next.</summary>
     Retrying,
 
     /// <summary>The receipt is ready.</summary>

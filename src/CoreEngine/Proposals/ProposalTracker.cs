@@ -23,7 +23,7 @@ internal sealed class ProposalTracker(ShardContext shard)
     /// <summary>The groups that may have fast-path proposals in the log.</summary>
     internal ProposingGroups Proposing { get; } = new();
 
-    /// <summary>Session proposals that wait to be queued again.</summary>
+    /// <summary>Proposals that wait for another attempt. See <see cref="ProposalOrder"/>.</summary>
     internal UndecidedProposals Retrying { get; } = new();
 
     /// <summary>Any thread: the proposal slots of all groups.</summary>
@@ -32,19 +32,14 @@ internal sealed class ProposalTracker(ShardContext shard)
     /// <summary>Any thread: the memory of the groups' queues.</summary>
     internal RingMemory RingMemory { get; } = new();
 
-    /// <summary>Tracks a proposal that has left its queue. One that has left it before keeps its deadline.</summary>
+    /// <summary>Tracks a proposal that has left for the log or the leader.</summary>
     internal void Leave(ProposalSource source, ProposalStage stage, long deadline)
     {
         Invariant.Holds(stage is ProposalStage.InLog or ProposalStage.Forwarded);
         source.Stage = stage;
         AddTrackedInLog(source, stage == ProposalStage.InLog ? 1 : 0);
-        if (!source.Details.IsRequeued)
-        {
-            source.Details.Deadline = deadline;
-            Undecided.Add(source);
-        }
-
-        source.Details.IsRequeued = false;
+        source.Details.Deadline = deadline;
+        Undecided.Add(source);
         source.Details.SuspectedSince = 0;
     }
 
@@ -67,7 +62,7 @@ internal sealed class ProposalTracker(ShardContext shard)
 
         while (Retrying.First is { } source && source.Details.Deadline <= shard.Now)
         {
-            SessionRetry.TryAgain(source);
+            End(source);
         }
 
         SlotPool.ReclaimAged(shard.Now);
@@ -87,7 +82,7 @@ internal sealed class ProposalTracker(ShardContext shard)
         {
             ProposalSource source = next;
             next = source.Details.Later;
-            if (source.Owner == group.Slots && !source.Details.IsRequeued)
+            if (source.Owner == group.Slots)
             {
                 End(source);
             }

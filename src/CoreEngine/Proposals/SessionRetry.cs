@@ -7,12 +7,14 @@ namespace CoreEngine.Proposals;
 /// <summary>Retries a session's proposal under the same sequence number until the log decides it.</summary>
 /// <remarks>
 /// An earlier copy may still be in flight; the session table lets at most one take effect. Retries also end if the
-/// call times out, the group stops or the caller cancels.
+/// call times out, the group stops, the caller cancels, or the <see cref="ProposalOrder"/> forbids them.
 /// </remarks>
 internal static class SessionRetry
 {
+    private static Refusal Superseded => new(RefusalCode.Superseded);
+
     /// <summary>Returns true if the proposal will be retried instead of completed.</summary>
-    internal static bool TakesOver(GroupProposals group, ProposalSource source, ref Receipt receipt)
+    internal static bool TakesOver(GroupProposals group, ProposalSource source, bool isInOrder, ref Receipt receipt)
     {
         RetryState retry = source.Retry!;
         retry.MayCommit |= receipt.Outcome == Outcome.Unknown;
@@ -22,11 +24,10 @@ internal static class SessionRetry
             // The session table no longer knows the outcome of an earlier copy.
             receipt = receipt with { Outcome = Outcome.Unknown };
         }
-        else if (!IsDecided(receipt, isFirst) && MayRetry(group, source))
+        else if (isInOrder && IsLostAttempt(receipt) && MayRetry(group, source))
         {
-            source.Stage = ProposalStage.Retrying;
-            source.Details.Deadline = group.Shard.Now;
-            group.Tracker.Retrying.Add(source);
+            byte[] again = GroupProposals.Pack(source, retry.Identity, retry.Command, Durability.QuorumDurable, false);
+            group.Order!.Add(source, again, receipt.Outcome == Outcome.Refused ? receipt.Refusal : Superseded);
             return true;
         }
 
@@ -41,46 +42,21 @@ internal static class SessionRetry
         return false;
     }
 
-    /// <summary>Queues a proposal again when its retry is due.</summary>
-    internal static void TryAgain(ProposalSource source)
+    /// <summary>Ends an attempt that has not taken effect and is fenced off.</summary>
+    internal static void Lost(GroupProposals group, ProposalSource source)
     {
-        Invariant.Holds(source.Stage == ProposalStage.Retrying);
-        GroupProposals group = source.Owner!.Group;
-        if (!MayRetry(group, source))
-        {
-            group.Decide(source.Correlation, Receipts.Unknown(), default);
-            return;
-        }
-
-        group.Tracker.Retrying.Remove(source);
-        RetryState retry = source.Retry!;
-        if (group.Queue.TryEnqueue(source.Correlation, retry.Identity, retry.Command))
-        {
-            source.Stage = ProposalStage.Queued;
-            (source.Details.Deadline, source.Details.IsRequeued) = (retry.Deadline, true);
-            group.Tracker.Undecided.Add(source);
-            group.Context.Control.Signal();
-            group.Shard.TurnAgain = true;
-        }
-        else
-        {
-            source.Details.Deadline = group.Shard.Now + ProposalTracker.PeriodNs;
-            group.Tracker.Retrying.Add(source);
-        }
+        // A leader of 0.6.0 accepts a frame in any term, so the caller is not promised a refusal.
+        source.Retry!.MayCommit = true;
+        group.Decide(source, Receipts.Refused(Superseded), default);
     }
 
     private static bool MayRetry(GroupProposals group, ProposalSource source) =>
         group.Context.Fault is null && !group.Context.IsClosing && !source.IsAbandoned
-        && group.Shard.Now < source.Retry!.Deadline;
+        && group.Shard.Now < source.Details.Deadline;
 
-    /// <summary>
-    /// A refusal of the first attempt is final, since no copy is in flight. The exception is an entry that another
-    /// leader overwrote, which the client still wants applied.
-    /// </summary>
-    private static bool IsDecided(in Receipt receipt, bool isFirst) =>
-        receipt.Outcome == Outcome.Committed
-        || (receipt.Outcome == Outcome.Refused
-            && ((isFirst && receipt.Refusal.Code != RefusalCode.Superseded) || IsByTable(receipt.Refusal.Code)));
+    /// <summary>Any other refusal is final: the queue would have to wait for as long as its cause lasts.</summary>
+    private static bool IsLostAttempt(in Receipt receipt) =>
+        receipt.Outcome == Outcome.Unknown || receipt.Refusal.Code == RefusalCode.Superseded;
 
     private static bool IsByTable(RefusalCode code) =>
         code is (>= RefusalCode.SessionExpired and <= RefusalCode.RepeatDiffers) or RefusalCode.SessionPinned;
@@ -105,9 +81,6 @@ internal sealed class RetryState
     /// <summary>The number of times that the proposal has left the queue, less those that it was sent back.</summary>
     internal int Attempts { get; set; }
 
-    /// <summary>When the call times out; unlimited until it first leaves the queue. Monotonic nanoseconds.</summary>
-    internal long Deadline { get; set; }
-
     /// <summary>An earlier attempt was abandoned and may still commit.</summary>
     internal bool MayCommit { get; set; }
 
@@ -130,7 +103,6 @@ internal sealed class RetryState
         Owner = owner;
         Identity = identity;
         Attempts = 0;
-        Deadline = long.MaxValue;
         MayCommit = false;
         if (_command.Length < command.Length)
         {

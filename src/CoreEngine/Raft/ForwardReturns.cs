@@ -5,13 +5,12 @@ using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
 /// <summary>
 /// Returns forwarded proposals to their origin if this replica is transferring leadership or no longer leads. The
-/// origin queues them for the next leader, so callers do not notice an orderly transfer.
+/// origin keeps them for the next leader, so callers do not notice an orderly transfer.
 /// </summary>
 /// <remarks>
 /// Forwarding them again cannot duplicate them: the refusing replica kept nothing, and drops a late copy of the frame
@@ -55,7 +54,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         return isSent;
     }
 
-    /// <summary>On the origin: queues returned proposals again.</summary>
+    /// <summary>On the origin: retries returned proposals.</summary>
     internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (body.Length <= HeaderBytes || !RefusalCodec.TryRead(body, out Refusal refusal) || !MayPass(refusal.Code))
@@ -78,7 +77,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             if (source is { Stage: ProposalStage.Forwarded } && source.Details.ForwardedIn == header.Sequence)
             {
                 any = true;
-                TakeBack(source, proposal, refusal);
+                group.Proposals.TakeBack(source, proposal, refusal);
             }
         }
 
@@ -95,28 +94,4 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         or RefusalCode.NotLeader
         or RefusalCode.NoLeader
         or RefusalCode.Closing;
-
-    private void TakeBack(ProposalSource source, in Proposal proposal, Refusal refusal)
-    {
-        EntryIdentity identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
-        ReadOnlySpan<byte> command = proposal.Payload[identity.Bytes..];
-        QueueMarks packed = (proposal.Kind & EntryFlags.Packed) != 0 ? QueueMarks.Packed : QueueMarks.None;
-        bool isInTime = loop.Shard.Now < source.Details.Deadline;
-        if (!isInTime || !group.Queue.TryEnqueue(
-            source.Correlation, identity, command, proposal.Level, packed | QueueMarks.Tracked))
-        {
-            group.Proposals.Decide(source.Correlation, Receipts.Refused(refusal), default);
-            return;
-        }
-
-        group.Proposals.Forwarded--;
-        Invariant.Holds(group.Proposals.Forwarded >= 0);
-        if (source.Retry is { } retry)
-        {
-            retry.Attempts--;
-        }
-
-        source.Stage = ProposalStage.Queued;
-        source.Details.IsRequeued = true;
-    }
 }

@@ -15,8 +15,10 @@ namespace CoreEngine.Raft;
 
 /// <summary>Forwards a follower's proposals to the leader, at most once each.</summary>
 /// <remarks>
-/// Frames are numbered per boot ID, and the leader drops one that is not newer than the last. A Forward frame has the
-/// queue's layout, with the origin filled in. Accepted proposals get no reply: the origin recognizes them when it
+/// Frames are numbered per boot ID, and the leader drops one that is not newer than the last. It appends a frame only
+/// in the frame's term, and before its deadline. A Forward frame has the queue's layout, with the origin filled in,
+/// after <c>i64 deadline</c> on the leader's monotonic clock if <see cref="DeadlineFlag"/> is set.
+/// Accepted proposals get no reply: the origin recognizes them when it
 /// applies them. Those that another leader might accept are sent back (<see cref="ForwardReturns"/>). Other refusals go
 /// in a ForwardReply, whose header repeats the Forward frame's sequence and boot ID: <c>u64 code | u64 first | u64
 /// second | u64 correlation ...</c>. An empty Forward frame is a <see cref="ForwardFence"/>. Its reply has no
@@ -25,6 +27,7 @@ namespace CoreEngine.Raft;
 internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
 {
     private const int ReplyHeaderBytes = RefusalCodec.Bytes;
+    private const ushort DeadlineFlag = 1;
 
     private readonly ForwardDeduplicator _seen = new();
     private readonly PeerSlots _senders = new();
@@ -49,12 +52,12 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
 
         Rewrite(batch);
         ulong term = core.Status.Term;
-        if (!TrySend(leader, term, batch))
+        long deadline = group.Proposals.HeadDeadline;
+        if (!TrySend(leader, term, batch, OnClockOf(leader, deadline)))
         {
             return 0;
         }
 
-        long deadline = group.Proposals.HeadDeadline;
         var reader = new ProposalReader(batch);
         while (reader.TryRead(out Proposal proposal))
         {
@@ -67,6 +70,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             }
         }
 
+        group.Proposals.Order?.FrameSent(leader);
         return batch.Length;
     }
 
@@ -80,11 +84,11 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         ForwardFence fence = group.Proposals.Fence ??= new();
-        fence.LinkBroke(_framesSent);
+        group.Proposals.Order?.FailRoute();
         if (change.Connected)
         {
             // Without an answer, the proposals end as Unknown.
-            _ = TrySend(_leader, core.Status.Term, default);
+            _ = TrySend(_leader, core.Status.Term, default, null);
             fence.Sent(_framesSent);
         }
     }
@@ -104,6 +108,12 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return;
         }
 
+        long deadline = long.MaxValue;
+        if ((header.Flags & DeadlineFlag) != 0 && BinaryPrimitives.TryReadInt64LittleEndian(body, out deadline))
+        {
+            body = body[sizeof(long)..];
+        }
+
         if (!IsValid(body, header.From, out int count))
         {
             loop.Shard.Counters.Count(ReceiveResult.Malformed);
@@ -116,11 +126,10 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return;
         }
 
-        bool isFull = loop.Shard.IsLogFull && core.Status.Role == Role.Leader;
-        ProposeResult result = isFull || group.IsClosing
-            ? new ProposeResult(0, 0, 0, new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.LogFull))
-            : HasOverdue(body) ? new ProposeResult(0, 0, 0, new Refusal(RefusalCode.LinkFull, loop.Shard.Replica))
-            : core.Propose(new ProposalReader(body), group.Outputs);
+        Refusal refusal = Screen(header.Term, deadline, body);
+        ProposeResult result = refusal.Code == RefusalCode.None
+            ? core.Propose(new ProposalReader(body), group.Outputs)
+            : new ProposeResult(0, 0, 0, refusal);
         loop.Shard.Counters.Proposals += result.Accepted;
         RaftDriver.Of(group).Layout?.CountProposals(header.From, result.Accepted);
         AcknowledgeEarly(body, result);
@@ -134,15 +143,40 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         new ProposalReader(batch).TryRead(out Proposal first)
         && EntryIdentity.Read(first.Kind, first.Payload) == ReleaseEntry.Identity;
 
-    private bool HasOverdue(ReadOnlySpan<byte> batch) =>
-        group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch);
-
-    private bool TrySend(uint leader, ulong term, ReadOnlySpan<byte> batch)
+    /// <summary>Why the core must not get a frame. A replica that does not lead leaves the refusal to it.</summary>
+    private Refusal Screen(ulong term, long deadline, ReadOnlySpan<byte> batch)
     {
+        CoreStatus status = core.Status;
+        if (group.IsClosing || status.Role != Role.Leader)
+        {
+            return new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.None);
+        }
+
+        // Its origin may have sent later proposals to the leader of a term in between.
+        if (term != status.Term)
+        {
+            return new Refusal(RefusalCode.NotLeader, loop.Shard.Replica);
+        }
+
+        bool isLate = loop.Shard.FreshNow() >= deadline;
+        return loop.Shard.IsLogFull ? new Refusal(RefusalCode.LogFull)
+            : isLate || (group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch))
+                ? new Refusal(RefusalCode.LinkFull, loop.Shard.Replica)
+            : default;
+    }
+
+    /// <returns>Null for a leader whose release takes no deadline.</returns>
+    private long? OnClockOf(uint leader, long deadline) =>
+        loop.Peers.TakesDeadlines(leader) ? deadline + loop.PeerMonitor?.LeadOf(leader) : null;
+
+    private bool TrySend(uint leader, ulong term, ReadOnlySpan<byte> batch, long? deadline)
+    {
+        Span<byte> head = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(head, deadline ?? 0);
         var header = new FrameHeader(
-            (byte)MessageType.Forward, 0, group.Id, loop.Shard.Replica, leader, term, ++_framesSent,
-            group.Context.BootId);
-        bool isSent = loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, batch, default);
+            (byte)MessageType.Forward, deadline is null ? default : DeadlineFlag, group.Id, loop.Shard.Replica, leader,
+            term, ++_framesSent, group.Context.BootId);
+        bool isSent = loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, deadline is null ? [] : head, batch);
         loop.Shard.FlushNeeded |= isSent;
         _leader = isSent ? leader : _leader;
         return isSent;
@@ -164,7 +198,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     }
 
     private FrameHeader ReplyTo(in FrameHeader header) =>
-        header with { Type = (byte)MessageType.ForwardReply, From = loop.Shard.Replica, To = header.From };
+        header with { Type = (byte)MessageType.ForwardReply, Flags = 0, From = loop.Shard.Replica, To = header.From };
 
     /// <param name="last">The sequence of the sender's last frame before this one.</param>
     /// <returns>False for a duplicate, an overtaken frame, or a frame from a non-member.</returns>

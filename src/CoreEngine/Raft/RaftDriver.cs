@@ -48,7 +48,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     // Even a quiescent follower must notice that its forwarded proposals do not commit.
     public long Deadline => long.Min(
         long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Shard.Now) ?? long.MaxValue),
-        group.Proposals.Forwarded > 0 ? loop.Shard.Now + (loop.Shard.LeaderlessTimeoutNs / 2) : long.MaxValue);
+        group.Proposals.Forwarded > 0 ? ForwardDeadline : long.MaxValue);
 
     public bool AwaitsCommit =>
         group.IsLeader ? group.Frontiers.Committed < group.Suffix.LastIndex : group.Proposals.Forwarded > 0;
@@ -79,6 +79,11 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     internal MemberChanges MemberChanges => _memberChanges ??= new(loop.Shard, loop.Peers, group.Context, core);
 
     internal MemberIncarnations Incarnations { get; } = new(loop, group);
+
+    private long ForwardDeadline =>
+        group.QueueHeldSince != 0 && group.Proposals.Order?.ReturnsDueNs is { } dueNs && dueNs > loop.Shard.Now
+            ? dueNs
+            : loop.Shard.Now + (loop.Shard.LeaderlessTimeoutNs / 2);
 
     private RaftSubmitter Submitter => _submitter ??= new RaftSubmitter(loop, group, core);
 

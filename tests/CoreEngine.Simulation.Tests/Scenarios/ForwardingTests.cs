@@ -66,8 +66,10 @@ public sealed class ForwardingTests
         ulong session = script.OpenSession(2);
         FrameFilter hold = script.Rule(static (in header, _) =>
             Frames.Is(header, MessageType.Forward) ? FrameFate.Hold : FrameFate.Pass);
-        Task<Receipt> retried = world.Sessions.ProposeAsync(script[2], session, 1, world.NextValue(), isRetried: true);
+
+        // A retry cannot follow a later proposal whose outcome is open.
         Task<Receipt> plain = script[2].ProposeAsync(world.NextValue());
+        Task<Receipt> retried = world.Sessions.ProposeAsync(script[2], session, 1, world.NextValue(), isRetried: true);
         script.Until(() => script[2].Runtime.Proposals.Forwarded == 2, "both are forwarded");
         script.Lift(hold);
 

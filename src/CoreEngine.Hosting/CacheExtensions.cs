@@ -1,6 +1,7 @@
 using System;
 using CoreEngine.Hosting.Caching;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.Hosting.Sessions;
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -39,6 +40,7 @@ public static class CacheExtensions
             name, all => new ReplicatedCache(all.Client()?.Cache(name, options) ?? client(all), options));
         builder.Add<IDistributedCache>(
             name, services => services.GetRequiredKeyedService<IBufferDistributedCache>(name));
+        SessionStore.Register(builder.Services);
         return builder;
     }
 

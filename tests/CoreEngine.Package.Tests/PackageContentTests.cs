@@ -49,6 +49,12 @@ public class PackageContentTests(Feed feed)
             metadata.Descendants().Where(static element => element.Name.LocalName == "dependency"
                 && element.Attribute("id")!.Value.StartsWith("CoreEngine", StringComparison.Ordinal)),
             static ours => Assert.Equal($"[{Feed.Version}]", ours.Attribute("version")!.Value));
+
+        // NuGet's default excludes the analyzers of a dependency, and the source generator is one.
+        Assert.All(
+            metadata.Descendants().Where(static element => element.Name.LocalName == "dependency"
+                && element.Attribute("id")!.Value is "CoreEngine" or "CoreEngine.Hosting" or "CoreEngine.Recipes"),
+            static ours => Assert.Null(ours.Attribute("exclude")));
         XElement description = metadata.Elements().Single(static element => element.Name.LocalName == "description");
         Assert.Contains("CoreEngine", description.Value, StringComparison.Ordinal);
         XNamespace names = metadata.Name.Namespace;

@@ -15,6 +15,14 @@ spec:
   selector: { app: orders-clients }
   ports: [{ name: http, port: 80, targetPort: 8080 }]
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: orders-clients }
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # A client holds no data, so one that is not ready need not block a drain.
+  selector: { matchLabels: { app: orders-clients } }
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: orders-clients }
@@ -25,6 +33,11 @@ spec: # The autoscaler sets the number of pods.
     spec:
       terminationGracePeriodSeconds: 60
       securityContext: { runAsUser: 1654, fsGroup: 1654 }
+      topologySpreadConstraints: # Not a hard rule, so that the pods of a failed node can start on the others.
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: orders-clients } }
       containers:
         - name: orders
           image: registry.example/orders:1

@@ -17,7 +17,7 @@ namespace CoreEngine.Hosting;
 /// <summary>Carries a request's <see cref="ConsistencyContext"/> in a header.</summary>
 internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger)
 {
-    private const string Header = "CoreEngine-Token";
+    internal const string Header = "CoreEngine-Token";
 
     private bool _hasWarned;
 

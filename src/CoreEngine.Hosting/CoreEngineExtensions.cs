@@ -114,6 +114,23 @@ public static class CoreEngineExtensions
         return app.Use(next => new ConsistencyMiddleware(next, logger).InvokeAsync);
     }
 
+    /// <summary>Sends the current request's <see cref="ConsistencyContext"/> with each call of an HTTP client, and
+    /// joins the token of each reply into it. A call outside a request is sent unchanged.</summary>
+    /// <remarks>The called service must belong to this cluster. A call throws <see cref="InvalidOperationException"/>
+    /// if the token of its reply does not.</remarks>
+    public static IHttpClientBuilder AddCoreEngineConsistency(this IHttpClientBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        if (builder.Services.All(static it => it.ServiceType != typeof(ConsistencyHandler.Requests)))
+        {
+            var requests = new ConsistencyHandler.Requests();
+            builder.Services.AddSingleton(requests).AddSingleton<IStartupFilter>(requests);
+        }
+
+        return builder.AddHttpMessageHandler(
+            static all => new ConsistencyHandler(all.GetRequiredService<ConsistencyHandler.Requests>()));
+    }
+
     /// <summary>Serves the endpoint through which <c>coreengine admin</c> and <c>coreengine backup</c> reach this
     /// replica. Its users can read all data and destroy it. Browsers are refused.</summary>
     /// <returns>A builder on which to call <c>RequireAuthorization</c> with a policy for operators. Without that, or

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using System.Text.Encodings.Web;
 using System.Text.Json;
@@ -89,6 +90,15 @@ public static partial class HttpResultExtensions
             Status424FailedDependency),
         _ => Problem($"{receipt}. A retry could apply it twice.", Status500InternalServerError),
     };
+
+    /// <summary>Streams a live query or a feed as server-sent events. Unlike <c>TypedResults.ServerSentEvents</c>, it
+    /// sends the headers at once, and a comment after every 15 seconds of silence. The sequence is cancelled when the
+    /// caller disconnects.</summary>
+    public static IResult ToServerSentEvents<T>(this IAsyncEnumerable<T> values)
+    {
+        ArgumentNullException.ThrowIfNull(values);
+        return new EventStreamResult<T>(values);
+    }
 
     /// <summary>Plain text, unless the request asks for problem details.</summary>
     internal static IResult TextError(string detail, int status) =>

@@ -65,6 +65,19 @@ internal sealed class ClientPositions
         _dropped |= other._dropped;
     }
 
+    /// <summary>A service leaves a position from before a restore out of its reply. If this set passed it on to the
+    /// client again, that service would refuse the client for good.</summary>
+    internal void MarkLost(ClientPositions sent, ClientPositions reply)
+    {
+        foreach ((PositionKey key, ClientPosition position) in sent._positions)
+        {
+            if (reply.Find(key) is null && reply.Knows(key) && Find(key) is { } own && own.History == position.History)
+            {
+                own.IsLost = true;
+            }
+        }
+    }
+
     /// <returns>Why the text was refused, or null. After a refusal, this set must be discarded.</returns>
     internal string? JoinText(ReadOnlySpan<char> text, ClusterId cluster)
     {

@@ -220,6 +220,26 @@ public sealed class ConsistencyContext(ClusterId cluster)
         return problem;
     }
 
+    /// <summary>Joins the token with which another service has answered a token of this context.</summary>
+    /// <returns>Why the reply was refused, or null.</returns>
+    internal string? JoinReply(string sent, string reply)
+    {
+        (ClientPositions before, ClientPositions after) = (new(), new());
+        string? problem = before.JoinText(sent, cluster) ?? after.JoinText(reply, cluster);
+        if (problem is null)
+        {
+            lock (_lock)
+            {
+                IsUsed = true;
+                Results += reply == sent ? 0 : 1;
+                _positions.MarkLost(before, after);
+                _positions.Join(after);
+            }
+        }
+
+        return problem;
+    }
+
     private static Guarantee Unordered(in Guarantee given) =>
         new(given.Scope, Order.None, given.Visibility, given.Recency, given.Idempotence, given.Auth);
 

@@ -172,6 +172,7 @@ internal sealed class StoredSession : ISession
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
+                // IsAvailable reports any failure as false. The other members throw it.
                 _loadFailure = ExceptionDispatchInfo.Capture(error);
             }
         }

@@ -45,7 +45,7 @@ public sealed class RespServerTests
             Assert.Equal((command, reply), (command, wire.Call(command.Split(' '))));
         }
 
-        Assert.StartsWith("[server coreengine version ", wire.Call("HELLO"), StringComparison.Ordinal);
+        Assert.StartsWith("[server coreengine version 6.0.0 ", wire.Call("HELLO"), StringComparison.Ordinal);
         Assert.Contains("[get :2 [+readonly] :1 :1 :1]", wire.Call("COMMAND"), StringComparison.Ordinal);
         Assert.Equal("[[set :-3 [+write] :1 :1 :1] nil]", wire.Call("COMMAND", "INFO", "set", "nothing"));
         Assert.Equal("+OK", wire.Call("QUIT"));

@@ -74,8 +74,8 @@ internal sealed record ReplicaConfig
 
     internal int ElectionMaxMs { get; init; } = 600;
 
-    /// <summary>After this an undecided write is answered -UNKNOWN.</summary>
-    internal int ProposalTimeoutMs { get; init; } = 10_000;
+    /// <summary>After this an undecided write is answered -UNKNOWN. Redis clients resend after five seconds.</summary>
+    internal int ProposalTimeoutMs { get; init; } = 3500;
 
     /// <summary>Microseconds that a shard with nothing to do looks for work before it sleeps; 0: none.</summary>
     internal int SpinMicros { get; init; }

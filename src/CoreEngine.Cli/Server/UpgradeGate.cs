@@ -15,7 +15,7 @@ namespace CoreEngine.Cli.Server;
 /// excludes 0.2.0, and is requested only by a transaction, so that other clusters can still roll back.</remarks>
 internal sealed class UpgradeGate
 {
-    private const int GraceMs = 5000;
+    private const int GraceMs = 3000;
     private const int TransactionGraceMs = 3000;
     private const int PollMs = 10;
 

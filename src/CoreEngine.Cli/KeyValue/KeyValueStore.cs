@@ -44,6 +44,8 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
 
     internal Deadlines Deadlines { get; } = new();
 
+    internal ValueSizes Sizes { get; } = new();
+
     /// <summary>The log time of the latest command, in Unix milliseconds. Keys due by then count as absent.</summary>
     internal long NowMs { get; set; }
 
@@ -140,6 +142,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
         _arena.Clear();
         _table.Clear();
         Deadlines.Clear();
+        Sizes.Clear();
         NowMs = 0;
         ChargedBytes = 0;
         Digest = 0;
@@ -231,6 +234,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
             BlockAddress address = _table.At(slot).Address;
             ChargedBytes += Deadlines.Set(key, Deadlines.Never) - _arena.Capacity(address) - SlotCharge;
             _arena.Free(address);
+            Sizes.Change(hash, _table.At(slot).ValueLength, 0);
             _table.Remove(slot);
             Fold(hash);
         }
@@ -335,6 +339,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
             BlockAddress address = _arena.Allocate(hash, key, value.Length);
             value.CopyTo(_arena.Rewrite(address, value.Length));
             _table.Insert(hash, address, value.Length);
+            Sizes.Change(hash, 0, value.Length);
         }
 
         Fold(hash);
@@ -364,6 +369,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
             _table.At(slot).Address = target;
         }
 
+        Sizes.Change(hash, _table.At(slot).ValueLength, length);
         _table.At(slot).ValueLength = length;
         return true;
     }

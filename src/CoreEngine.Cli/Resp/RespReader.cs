@@ -78,6 +78,9 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
     /// <summary>Bytes of the arguments that are buffered now.</summary>
     internal int ArgumentBytes => _arguments.Bytes;
 
+    /// <summary>Bytes that are announced for the present argument and have not arrived.</summary>
+    internal int MissingBytes => _stage == Stage.Body && !_isSkipping ? _bodyLeft : 0;
+
     /// <summary>What to answer after Oversize or ProtocolError: an error's text, without dash and line end.</summary>
     internal ReadOnlySpan<byte> Problem => _problem.AsSpan(0, _problemLength);
 

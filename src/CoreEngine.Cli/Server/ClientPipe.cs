@@ -13,8 +13,7 @@ namespace CoreEngine.Cli.Server;
 /// <summary>One connection's input and output. Reads ahead while replies cannot be sent, because many clients send a
 /// whole pipeline before they read.</summary>
 /// <remarks>Loop's thread only.</remarks>
-internal sealed class ClientPipe(
-    LoopSocket socket, ClientLogin login, TransferPermit permit, MemoryBudget memory, Wakeup wakeup)
+internal sealed class ClientPipe(LoopSocket socket, ClientLogin login, ServerState server, Wakeup wakeup)
 {
     /// <summary>A closing connection discards input until it pauses this long, but no longer than the total.</summary>
     internal const int LingerPauseMs = 100;
@@ -26,9 +25,10 @@ internal sealed class ClientPipe(
     private const ConfigureAwaitOptions IgnoreTimeout =
         ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
 
-    /// <summary>A client that is reading unblocks the send within this time, and so costs no memory.</summary>
+    /// <summary>A client that is reading unblocks the send within this time, and so costs no _memory.</summary>
     private static readonly TimeSpan ReadAheadDelay = TimeSpan.FromMilliseconds(100);
 
+    private readonly MemoryBudget _memory = server.Memory;
     private readonly TaskWatch _readWatch = new(wakeup);
     private readonly TaskWatch _flushWatch = new(wakeup);
 
@@ -66,6 +66,17 @@ internal sealed class ClientPipe(
     internal bool HasInput =>
         _heldBytes > _parsingBytes || (_isReading && _read.IsCompleted) || socket.Socket.Available > 0;
 
+    /// <summary>Whether the connection can do nothing until its client sends or reads.</summary>
+    internal bool IsWaitingForClient { get; private set; }
+
+    internal long MovedBytes => socket.MovedBytes;
+
+    internal void CloseStalled()
+    {
+        server.Log("stalled", "closing a client that stalled in a large command or reply while others need the memory");
+        socket.Abort();
+    }
+
     /// <summary>Any thread: ends the current or next wait for input.</summary>
     internal void CancelRead()
     {
@@ -79,7 +90,7 @@ internal sealed class ClientPipe(
     {
         input = ReadOnlySequence<byte>.Empty;
         bool isReady = Poll();
-        permit.Watch(isWaiting: !isReady);
+        IsWaitingForClient = !isReady;
         if (!isReady)
         {
             return false;
@@ -112,6 +123,11 @@ internal sealed class ClientPipe(
 
     internal ValueTask FlushAsync()
     {
+        if (Output.UnflushedBytes == 0)
+        {
+            return default;
+        }
+
         ValueTask<FlushResult> flush = Output.FlushAsync();
         if (!flush.IsCompleted)
         {
@@ -161,7 +177,7 @@ internal sealed class ClientPipe(
 
     private async Task ReadAheadAsync(Task<FlushResult> flush)
     {
-        permit.Watch(isWaiting: true);
+        IsWaitingForClient = true;
         await WaitAsync(flush, ReadAheadDelay);
         while (!flush.IsCompleted && !_isCompleted && login.Access != Access.None)
         {
@@ -171,11 +187,11 @@ internal sealed class ClientPipe(
                 Discard();
             }
 
-            memory.HoldInput(_heldBytes, ref _countedBytes);
-            if (!_isReading && !IsOverrun && memory.IsInputFull)
+            _memory.HoldInput(_heldBytes, ref _countedBytes);
+            if (!_isReading && !IsOverrun && !_memory.MayReadAhead(_heldBytes))
             {
                 await WaitAsync(flush, ServerLimits.StallTimeout);
-                IsOverrun = !flush.IsCompleted && memory.IsInputFull && socket.Socket.Available > 0;
+                IsOverrun = !flush.IsCompleted && !_memory.MayReadAhead(_heldBytes) && socket.Socket.Available > 0;
             }
             else if (!_flushWatch.HasEnded(new ValueTask<FlushResult>(flush)))
             {
@@ -185,7 +201,7 @@ internal sealed class ClientPipe(
         }
 
         await flush;
-        permit.Watch(isWaiting: false);
+        IsWaitingForClient = false;
     }
 
     private static async Task WaitAsync(Task flush, TimeSpan timeout) =>
@@ -252,6 +268,6 @@ internal sealed class ClientPipe(
             _start = 0;
         }
 
-        memory.HoldInput(_heldBytes, ref _countedBytes);
+        _memory.HoldInput(_heldBytes, ref _countedBytes);
     }
 }

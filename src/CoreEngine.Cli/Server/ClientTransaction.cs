@@ -46,11 +46,11 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     internal int Growth { get; private set; }
 
     /// <summary>Runs MULTI, EXEC, DISCARD, WATCH or UNWATCH.</summary>
-    internal ValueTask RunAsync(CommandCode code, RespWriter output, TransferPermit permit)
+    internal ValueTask RunAsync(CommandCode code, RespWriter output, TransferShare share)
     {
         if (code == CommandCode.Exec && IsReady)
         {
-            return _hasWrites ? ExecuteAsync(output) : ReadAsync(output, permit);
+            return _hasWrites ? ExecuteAsync(output) : ReadAsync(output, share);
         }
 
         ReadOnlySpan<byte> error = code switch
@@ -183,10 +183,8 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     private async ValueTask ExecuteAsync(RespWriter output)
     {
         // A repeated transaction may have been applied already, so it is never refused here.
-        if (!_readsValues || connection.IsRepeating || Admits(output, await group.QueryAsync(
-            static (KeyValueMachine machine, ClientTransaction self) => self.ValuesFit(machine.Store),
-            this,
-            Read.Linearizable)))
+        if (!_readsValues || connection.IsRepeating || Admits(output, await QueryAsync(
+            static (KeyValueMachine machine, ClientTransaction self) => self.ValuesFit(machine.Store), this)))
         {
             byte[] reply = ArrayPool<byte>.Shared.Rent(Limits.ReplyBytesMax);
             if (await writes.RunAloneAsync(_entry.WrittenMemory, reply, output) is > 0 and var length)
@@ -201,23 +199,23 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask ReadAsync(RespWriter output, TransferPermit permit)
+    private async ValueTask ReadAsync(RespWriter output, TransferShare share)
     {
         QueryResult<BlockRead> read;
         for (bool mayTick = true; ; mayTick = false)
         {
-            read = await group.QueryAsync(
-                static (KeyValueMachine machine, (ClientTransaction Self, TransferPermit Permit, bool MayTick) it) =>
-                    it.Self.ReadAll(machine.Store, it.Permit, it.MayTick),
-                (this, permit, mayTick),
-                Read.Linearizable);
+            read = await QueryAsync(
+                static (KeyValueMachine machine, (ClientTransaction Self, TransferShare Share, bool MayTick) it) =>
+                    it.Self.ReadAll(machine.Store, it.Share, it.MayTick),
+                (this, share, mayTick));
             if (read.IsGranted && read.Value.NeedsTick)
             {
-                _ = await ExpiryTicker.TickAsync(group);
+                await ExpiryTicker.TickForReadAsync(group, connection.Outage);
             }
-            else if (read.IsGranted && read.Value.NeedsPermit)
+            else if (read.IsGranted && read.Value.WantedBytes > 0)
             {
-                await permit.AcquireAsync();
+                share.Release();
+                await share.HoldAsync(read.Value.WantedBytes);
             }
             else
             {
@@ -246,8 +244,27 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         Reset();
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<QueryResult<TResult>> QueryAsync<TArgument, TResult>(
+        Func<KeyValueMachine, TArgument, TResult> query, TArgument argument)
+    {
+        if (connection.Outage.IsActive)
+        {
+            return new(ReadResult.Refused(connection.Outage.Refusal), default);
+        }
+
+        long startMs = Environment.TickCount64;
+        QueryResult<TResult> result = await group.QueryAsync(query, argument, Read.Linearizable);
+        if (!result.IsGranted)
+        {
+            connection.Outage.Record(result.Point.Refusal, startMs);
+        }
+
+        return result;
+    }
+
     /// <summary>On the state machine's thread. The default result means that the values are too large.</summary>
-    private BlockRead ReadAll(KeyValueStore store, TransferPermit permit, bool mayTick)
+    private BlockRead ReadAll(KeyValueStore store, TransferShare share, bool mayTick)
     {
         var parts = new KeyValueParts(_entry.WrittenSpan[1..]);
         (long wallMs, long bytes) = (ExpiryTicker.WallMs, KeyValueTransaction.ValueBytesOf(store, parts, _lengths));
@@ -257,9 +274,9 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
             return new() { NeedsTick = needsTick };
         }
 
-        if (bytes > ServerLimits.KeptBytesMax && !permit.TryAcquire())
+        if (!share.TryHold(bytes))
         {
-            return new() { NeedsPermit = true };
+            return new() { WantedBytes = bytes };
         }
 
         byte[] reply = ArrayPool<byte>.Shared.Rent(KeyValueTransaction.BufferBytes + (int)bytes);
@@ -327,7 +344,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         }
     }
 
-    private readonly record struct BlockRead(byte[]? Reply, int Length, bool NeedsTick, bool NeedsPermit);
+    private readonly record struct BlockRead(byte[]? Reply, int Length, bool NeedsTick, long WantedBytes);
 
     /// <summary>A queued command. Its reply comes either from parts of the entry or from known bytes.</summary>
     private readonly record struct Step(CommandCode Code, int Parts, int KnownBytes);

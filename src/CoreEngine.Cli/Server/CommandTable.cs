@@ -31,6 +31,10 @@ internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string N
         or CommandCode.DocumentFields or CommandCode.DocumentKeys or CommandCode.DocumentText
         or CommandCode.DocumentSplice;
 
+    /// <summary>Whether a command that runs alone may wait for other replicas.</summary>
+    internal bool MayBeSlow => Kind is CommandKind.Inquiry or CommandKind.DocumentEdit
+        || Code is CommandCode.Exec or CommandCode.Session or CommandCode.DocumentWait or CommandCode.DocumentCopies;
+
     /// <summary>Whether keys continue to the last argument.</summary>
     internal bool HasManyKeys => HasPairs || Code is CommandCode.Del or CommandCode.Exists or CommandCode.MGet;
 

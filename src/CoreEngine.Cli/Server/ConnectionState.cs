@@ -8,7 +8,7 @@ namespace CoreEngine.Cli.Server;
 
 /// <summary>A connection's settings: its read level and its write session.</summary>
 /// <remarks>For one task at a time.</remarks>
-internal sealed class ConnectionState : IDisposable
+internal sealed class ConnectionState(Group group) : IDisposable
 {
     /// <summary>The limit on a session's writes in flight. More would push the first out of its window.</summary>
     internal const int SessionWritesMax = Limits.SessionWindow / 2;
@@ -20,6 +20,8 @@ internal sealed class ConnectionState : IDisposable
 
     /// <summary>The session in which this connection writes; null: none.</summary>
     internal Session? Session { get; private set; }
+
+    internal Outage Outage { get; } = new(group);
 
     internal bool HasSession => Session is not null;
 
@@ -80,13 +82,22 @@ internal sealed class ConnectionState : IDisposable
     internal ValueTask<Receipt> Propose(CallBatch calls, ReadOnlySpan<byte> command, Memory<byte> reply)
     {
         ulong sequence = _repeated;
+        if (Outage.IsActive)
+        {
+            // The first attempt of a repeated write may have taken effect.
+            SkipSequence();
+            return new(sequence == 0
+                ? new Receipt { Outcome = Outcome.Refused, Refusal = Outage.Refusal }
+                : new Receipt { Outcome = Outcome.Unknown, Sequence = sequence });
+        }
+
         _repeated = 0;
         return Session is null ? calls.ProposeAsync(command, reply)
             : sequence == 0 ? Session.ProposeAsync(command, reply)
             : Session.RepeatAsync(sequence, command.ToArray(), reply);
     }
 
-    /// <summary>A transaction has ended without a proposal, and counts like one.</summary>
+    /// <summary>A write or transaction has ended without a proposal, and counts like one.</summary>
     internal void SkipSequence()
     {
         (IsRepeating ? null : Session)?.Skip();
@@ -109,6 +120,7 @@ internal sealed class ConnectionState : IDisposable
         IsOwn = false;
         Last = null;
         LastWrite = 0;
+        Outage.End();
     }
 
     /// <summary>The connection has ended: its session stays open in the group until its timeout, to be

@@ -26,6 +26,16 @@ internal static class ExpiryTicker
             ? group.ProposeAsync([(byte)KeyValueOperation.Tick], stop)
             : default;
 
+    /// <summary>Advances log time before a read. If that times out, the read must not wait as long again.</summary>
+    internal static async ValueTask TickForReadAsync(Group group, Outage outage)
+    {
+        long startMs = Environment.TickCount64;
+        if (await TickAsync(group) is { Outcome: not Outcome.Committed } receipt)
+        {
+            outage.Record(Outage.CauseOf(receipt, startMs), startMs);
+        }
+    }
+
     internal static async Task RunAsync(ServerState server, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)

@@ -18,6 +18,11 @@ internal sealed class FeedLines(IBufferWriter<byte> output, bool hasTransactions
 
     internal void Command(in FeedItem item)
     {
+        if (ReadMarkers.IsMarker(item.Command.Span))
+        {
+            return;
+        }
+
         Begin("command", item, isResumable: true);
         long nowMs = item.Timestamp.ToUnixTimeMilliseconds();
         if (item.Command.Span.SequenceEqual(UpgradeGate.LevelRequest))

@@ -21,10 +21,13 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
     /// <summary>In the store's group, so that locks follow its membership changes, backups and recovery.</summary>
     public LockTable Locks { get; } = new();
 
+    /// <summary>The reads of this replica's clients that wait for a position in the log.</summary>
+    internal ReadMarkers Markers { get; } = new();
+
     /// <summary>Index of the last command applied: the state digest belongs to it.</summary>
     internal ulong Index { get; private set; }
 
-    /// <summary>Like <see cref="Index"/>, but without expiry ticks and lock commands since the last restore.</summary>
+    /// <summary>Like <see cref="Index"/>, but without ticks, markers and lock commands since the last restore.</summary>
     internal ulong LastWrite { get; private set; }
 
     /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them. Also makes transactions
@@ -77,7 +80,15 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
                 continue;
             }
 
-            LastWrite = entry.Command is [(byte)KeyValueOperation.Tick] ? LastWrite : Index;
+            if (ReadMarkers.IsMarker(entry.Command))
+            {
+                Markers.Apply(entry.Command, Store);
+            }
+            else if (entry.Command is not [(byte)KeyValueOperation.Tick])
+            {
+                LastWrite = Index;
+            }
+
             if (!IsByzantine && KeyValueTransaction.TryRead(entry.Command, out KeyValueParts parts, out int spareBytes))
             {
                 int written = KeyValueTransaction.Apply(Store, parts, spareBytes, _transactionReply);

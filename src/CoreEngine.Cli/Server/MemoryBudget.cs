@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using CoreEngine.Cli.KeyValue;
 
@@ -10,7 +9,6 @@ namespace CoreEngine.Cli.Server;
 /// Writes are checked before they are proposed, never when they are applied: heaps differ between replicas and between
 /// restarts, and applying must give the same result everywhere. Thread-safe.
 /// </remarks>
-[SuppressMessage("Design", "CA1001", Justification = "The semaphore's wait handle is never created.")]
 internal sealed class MemoryBudget
 {
     private const long MiB = 1024 * 1024;
@@ -22,7 +20,9 @@ internal sealed class MemoryBudget
     /// <summary>Slabs hold up to 1.5 times the data, and a snapshot in progress may copy all of them.</summary>
     private const int HeapPerDataByte = 3;
     private const long HeapPerConnection = MiB / 2;
-    private const long HeapPerLargeTransfer = 32 * MiB;
+
+    /// <summary>For commands and for replies each. Growing and copying buffers takes up to three times that.</summary>
+    private const int HeapPerTransferByte = 32;
 
     private readonly KeyValueStore _store;
     private readonly long _heapBytes;
@@ -48,7 +48,8 @@ internal sealed class MemoryBudget
         DataBytesMax = long.Clamp(dataBytesMax ?? free / HeapPerDataByte, MiB, store.BytesMax);
         _isBinding = DataBytesMax < store.BytesMax;
         ConnectionsMax = int.CreateSaturating(heapBytes / HeapPerConnection);
-        LargeTransfers = new SemaphoreSlim(int.Max(2, int.CreateSaturating(heapBytes / HeapPerLargeTransfer)));
+        LargeCommands = new TransferBudget(heapBytes / HeapPerTransferByte);
+        LargeReplies = new TransferBudget(heapBytes / HeapPerTransferByte);
     }
 
     /// <summary>The limit on keys and values, counted as in <see cref="KeyValueStore.ChargedBytes"/>.</summary>
@@ -60,13 +61,19 @@ internal sealed class MemoryBudget
     /// <summary>How many connections' buffers fit.</summary>
     internal int ConnectionsMax { get; }
 
-    /// <summary>Limits the connections that buffer a large command or reply at the same time.</summary>
-    internal SemaphoreSlim LargeTransfers { get; }
+    internal TransferBudget LargeCommands { get; }
+
+    internal TransferBudget LargeReplies { get; }
 
     /// <summary>The input that all connections together may read ahead.</summary>
     internal long InputBytesMax => long.Min(_heapBytes / 16, 256 * MiB);
 
     internal bool IsInputFull => Volatile.Read(ref _inputBytes) >= InputBytesMax;
+
+    /// <summary>Whether a connection that holds this much may read further ahead. If others have used up the limit,
+    /// it still gets a small share, from a reserve of a quarter of the limit.</summary>
+    internal bool MayReadAhead(long held) =>
+        !IsInputFull || (held < InputBytesMax / 16 && Volatile.Read(ref _inputBytes) < InputBytesMax / 4 * 5);
 
     /// <summary>Sets how many bytes a connection has read ahead.</summary>
     internal void HoldInput(long bytes, ref long held)

@@ -12,15 +12,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>The writes of one connection that were proposed together and are answered in order.</summary>
+/// <summary>One connection's writes and read markers, which are proposed together and answered in order.</summary>
 /// <remarks>
 /// Arrays grow between batches up to <see cref="ServerLimits.PendingMax"/> and are then used again: a write allocates
 /// nothing.
 /// Loop's thread only.
 /// </remarks>
-internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, ConnectionState connection, Wakeup wakeup)
+internal sealed class PendingWrites(
+    CallBatch calls, ServerCounters counters, ConnectionState connection, PendingReads reads, Wakeup wakeup)
 {
-    private const int FirstCapacity = 16;
+    private const int FirstCapacity = 32;
+
+    /// <summary>Stands for a marker among the codes of writes.</summary>
+    private const CommandCode Marker = CommandCode.Get;
 
     private readonly TaskWatch _watch = new(wakeup);
     private ValueTask<Receipt>[] _receipts = new ValueTask<Receipt>[FirstCapacity];
@@ -37,19 +41,24 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
     /// <summary>The leading writes of the batch that have been answered. Less than a nonzero count.</summary>
     private int _answered;
 
-    /// <summary>The writes of the open batch.</summary>
+    /// <summary>After a marker has failed: the proposals that are decided, and the last that was not refused.</summary>
+    private int _decided;
+    private int _lastUnrefused;
+    private long _startMs;
+
+    /// <summary>The writes and markers of the open batch.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>True when the batch must be completed before another write is proposed.</summary>
-    internal bool IsFull => Count == _receipts.Length || _bytes >= ServerLimits.PendingBytesMax
+    /// <summary>The most that the batch's writes add to the length of any one value.</summary>
+    internal int ValueBytesMax { get; private set; }
+
+    /// <summary>True unless a marker and a write still fit the batch.</summary>
+    internal bool IsFull => Count >= _receipts.Length - 1 || _bytes >= ServerLimits.PendingBytesMax
         || (connection.HasSession && Count >= ConnectionState.SessionWritesMax);
 
     /// <summary>Proposes a validated write.</summary>
-    [SuppressMessage(
-        "Reliability", "CA2012", Justification = "Each one is kept until its result is read once, in TryAnswer.")]
     internal void Propose(CommandCode code, in ParsedWrite write, RespReader reader)
     {
-        Invariant.Holds(!IsFull);
         int size = WriteCommands.SizeMax(reader);
         if (_command.Length < size)
         {
@@ -58,34 +67,41 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
         }
 
         int length = WriteCommands.Encode(write, reader, _command);
-        _codes[Count] = code;
-        Memory<byte> reply =
-            _replies.AsMemory(Count * KeyValueReply.CommandReplyBytesMax, KeyValueReply.CommandReplyBytesMax);
-        _receipts[Count++] = connection.Propose(calls, _command.AsSpan(0, length), reply);
-        _bytes += length;
+        ValueBytesMax = code == CommandCode.Append ? ValueBytesMax + length : int.Max(ValueBytesMax, length);
+        Propose(code, _command.AsSpan(0, length));
     }
 
-    /// <summary>Like <see cref="TryAnswer"/>, but answers nothing before the last write is decided. Writes are decided
-    /// in their order, so this takes one wake-up instead of many.</summary>
-    internal bool TryAnswerAll(RespWriter output) => _watch.HasEnded(_receipts[Count - 1]) && TryAnswer(output);
+    internal void ProposeMarker(ReadOnlySpan<byte> marker) => Propose(Marker, marker);
 
-    /// <summary>Writes the replies of the leading writes that are decided.</summary>
-    /// <returns>True if no write is left. Otherwise the wake-up is set at the next decision.</returns>
-    internal bool TryAnswer(RespWriter output)
+    /// <summary>Writes the replies of the leading writes and marked reads that are decided.</summary>
+    /// <returns>True if the wake-up is set at the next decision. Otherwise either nothing is left, or the next reads
+    /// need a query, because their marker and all later writes were refused.</returns>
+    internal bool IsWaiting(RespWriter output)
     {
-        Invariant.Holds(_answered < Count);
         for (; _answered < Count; _answered++)
         {
             if (!_watch.HasEnded(_receipts[_answered]))
             {
-                return false;
+                return true;
             }
 
-            Answer(output, _receipts[_answered].Result, _answered);
+            Receipt receipt = _receipts[_answered].Result;
+            if (_codes[_answered] != Marker)
+            {
+                Answer(output, receipt, _answered);
+            }
+            else if (!reads.TryAnswerRun(output, receipt) && !TryRefuseRun(output, receipt))
+            {
+                return _decided < Count;
+            }
         }
 
-        Reset();
-        return true;
+        if (Count > 0)
+        {
+            Reset();
+        }
+
+        return false;
     }
 
     /// <summary>Proposes an entry while no write is pending, and waits for it.</summary>
@@ -94,6 +110,7 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
     internal async ValueTask<int> RunAloneAsync(ReadOnlyMemory<byte> entry, Memory<byte> reply, RespWriter output)
     {
         Invariant.Holds(Count == 0);
+        _startMs = Environment.TickCount64;
         Receipt receipt = await connection.Propose(calls, entry.Span, reply);
         bool hasReply = Record(output, receipt);
         Reset();
@@ -107,14 +124,54 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
         ArrayPool<byte>.Shared.Return(command);
     }
 
+    [SuppressMessage("Reliability", "CA2012", Justification = "Each is kept until its result is read once.")]
+    private void Propose(CommandCode code, ReadOnlySpan<byte> command)
+    {
+        Invariant.Holds(Count < _receipts.Length);
+        _startMs = Count == 0 ? Environment.TickCount64 : _startMs;
+        _codes[Count] = code;
+        Memory<byte> reply =
+            _replies.AsMemory(Count * KeyValueReply.CommandReplyBytesMax, KeyValueReply.CommandReplyBytesMax);
+        _receipts[Count++] = connection.Propose(calls, command, reply);
+        _bytes += command.Length;
+    }
+
+    /// <summary>Refuses the reads of a marker that was not applied, if a query could show them a later write.
+    /// Otherwise they can still be answered, for example while the disk is full.</summary>
+    private bool TryRefuseRun(RespWriter output, in Receipt marker)
+    {
+        _receipts[_answered] = new(marker);
+        for (_decided = int.Max(_decided, _answered + 1); _decided < Count; _decided++)
+        {
+            if (!_watch.HasEnded(_receipts[_decided]))
+            {
+                return false;
+            }
+
+            Receipt later = _receipts[_decided].Result;
+            _receipts[_decided] = new(later);
+            _lastUnrefused = later.Outcome == Outcome.Refused ? _lastUnrefused : _decided;
+        }
+
+        Refusal cause = Outage.CauseOf(marker, _startMs);
+        connection.Outage.Record(cause, _startMs);
+        if (_lastUnrefused <= _answered)
+        {
+            return false;
+        }
+
+        reads.Refuse(output, cause);
+        return reads.TryAnswerRun(output, marker);
+    }
+
     private void Reset()
     {
         counters.AddWrites(_committed, _refused, _unknown);
-        bool wasFull = Count == _receipts.Length;
+        bool wasFull = Count >= _receipts.Length - 1;
         Array.Clear(_receipts, 0, Count);
         Count = 0;
         _answered = 0;
-        _bytes = 0;
+        (_bytes, _decided, _lastUnrefused, ValueBytesMax) = (0, 0, 0, 0);
         _committed = 0;
         _refused = 0;
         _unknown = 0;
@@ -145,6 +202,11 @@ internal sealed class PendingWrites(CallBatch calls, ServerCounters counters, Co
     /// <summary>Counts an outcome. Returns true if it has a reply, and otherwise writes the error.</summary>
     private bool Record(RespWriter output, in Receipt receipt)
     {
+        if (receipt.Outcome != Outcome.Committed)
+        {
+            connection.Outage.Record(Outage.CauseOf(receipt, _startMs), _startMs);
+        }
+
         switch (receipt.Outcome)
         {
             case Outcome.Committed when receipt.IsReplyEvicted:

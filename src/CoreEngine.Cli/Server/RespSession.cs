@@ -11,15 +11,15 @@ using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
+using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>One connection: commands come in, replies leave in the same order.</summary>
 /// <remarks>
-/// Runs on the <see cref="SocketLoop"/>, and never blocks it. Consecutive writes are proposed together, and consecutive
-/// reads share one read index. A read waits until the writes before it are decided, and a write until the reads before
-/// it are answered. So a connection sees its own commands in their order. When the input is used up, pending commands
-/// are completed and the replies leave in one send. Only slow writes overlap with further input.
+/// Runs on the <see cref="SocketLoop"/>, and never blocks it. Commands start as one batch as far as
+/// <see cref="PendingCommands"/> allows. When the input is used up, the batch is completed, and replies leave as they
+/// become ready. Only slow writes overlap with further input.
 /// </remarks>
 [SuppressMessage("Usage", "CA2213", Justification = "the parts go back to the pool")]
 internal sealed class RespSession : IDisposable
@@ -39,7 +39,9 @@ internal sealed class RespSession : IDisposable
     private readonly PendingReads _reads;
     private readonly DocumentSession _documents;
     private readonly ConnectionState _connection;
-    private readonly TransferPermit _permit;
+    private readonly PendingCommands _pending;
+    private readonly TransferShare _commandShare;
+    private readonly TransferShare _replyShare;
     private readonly ClientLogin _login;
     private readonly Inquiries _inquiries;
     private RespWriter _replies;
@@ -72,11 +74,13 @@ internal sealed class RespSession : IDisposable
         _server = server;
         _login = new ClientLogin(socket, server);
         _inquiries = new Inquiries(server);
-        _permit = new TransferPermit(server.Memory.LargeTransfers, Abort);
         _pool = pool;
         _parts = pool.Rent();
         _wakeup = _parts.Wakeup;
-        _pipe = new ClientPipe(socket, _login, _permit, server.Memory, _wakeup);
+        _pipe = new ClientPipe(socket, _login, server, _wakeup);
+        _commandShare = new TransferShare(server.Memory.LargeCommands, _pipe, _wakeup);
+        _replyShare = new TransferShare(server.Memory.LargeReplies, _pipe, _wakeup);
+        _pending = new PendingCommands(server, _parts, _pipe, _replyShare);
         _replies = new RespWriter(_pipe.Output);
         _reader = _parts.Reader;
         _connection = _parts.Connection;
@@ -86,11 +90,9 @@ internal sealed class RespSession : IDisposable
         _transaction = _parts.Transaction;
     }
 
-    private bool IsSettled => _writes.Count == 0 && _reads.Count == 0 && _documents.Count == 0;
-
     private bool HasLargeCommand => _reader.ArgumentBytes + _transaction.Bytes > ServerLimits.LargeCommandBytes;
 
-    private bool MayOverlap => _isStreaming && _writes.Count > 0 && !HasLargeCommand && !_permit.IsHeld
+    private bool MayOverlap => _isStreaming && _writes.Count > 0 && !HasLargeCommand
         && !_isEnding && !_isStopping && !_pipe.IsAtEnd && !_pipe.IsOverrun;
 
     /// <summary>Serves until the client leaves or the server stops it.</summary>
@@ -109,7 +111,8 @@ internal sealed class RespSession : IDisposable
             await SendAsync();
         }
 
-        _permit.Release();
+        _commandShare.Release();
+        _replyShare.Release();
         await _pipe.CloseAsync();
     }
 
@@ -135,7 +138,8 @@ internal sealed class RespSession : IDisposable
         _socket.Dispose();
         _login.Dispose();
         _inquiries.Dispose();
-        _permit.Dispose();
+        _commandShare.Dispose();
+        _replyShare.Dispose();
         _pipe.Release();
         _server.Memory.Release(ref _reservedBytes);
         _pool.Return(_parts);
@@ -153,18 +157,26 @@ internal sealed class RespSession : IDisposable
             }
 
             await TakeAllAsync(input);
+            _pending.Submit(_replies);
             long start = Environment.TickCount64;
             if (MayOverlap && await OverlapAsync())
             {
                 continue;
             }
 
-            while (IsWaitingForShard())
+            while (_pending.IsWaiting(_replies))
             {
-                await _wakeup;
+                if (_pipe.Output.UnflushedBytes > 0)
+                {
+                    await SendAsync();
+                }
+                else
+                {
+                    await _wakeup;
+                }
             }
 
-            await SettleAsync();
+            await _pending.SettleAsync(_replies);
             _server.Memory.Release(ref _reservedBytes);
             _isStreaming = Environment.TickCount64 - start >= ServerLimits.SlowBatchMs && _pipe.HasInput;
             await EndBatchAsync();
@@ -206,7 +218,7 @@ internal sealed class RespSession : IDisposable
     /// <returns>False if the pending commands must be completed first.</returns>
     private async ValueTask<bool> OverlapAsync()
     {
-        while (MayOverlap && !_writes.TryAnswer(_replies))
+        while (MayOverlap && _writes.IsWaiting(_replies))
         {
             if (_pipe.Output.UnflushedBytes > 0)
             {
@@ -225,9 +237,6 @@ internal sealed class RespSession : IDisposable
         return false;
     }
 
-    private bool IsWaitingForShard() =>
-        _writes.Count > 0 ? !_writes.TryAnswerAll(_replies) : _reads.Count > 0 && !_reads.TryQuery(_replies, _permit);
-
     /// <summary>Sends the replies, and decides whether the connection continues.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private async ValueTask EndBatchAsync()
@@ -236,20 +245,27 @@ internal sealed class RespSession : IDisposable
         _isEnding |= _pipe.IsAtEnd || (_isStopping && !_pipe.HasInput);
         if (_login.Access == Access.None && _reader.ArgumentBytes > ServerLimits.LargeCommandBytes)
         {
-            // Permits are scarce, so only authenticated clients get them.
+            // Only authenticated clients get a share of the budget.
             _replies.Error(Encoding.UTF8.GetBytes(ClientLogin.Required));
             _isEnding = true;
         }
 
+        if (_connection.Outage.Refusal.Code != RefusalCode.None && !_pipe.HasInput)
+        {
+            _connection.Outage.End();
+        }
+
         await SendAsync();
+        _replyShare.Release();
         _isEnding |= _pipe.IsOverrun;
         if (HasLargeCommand && !_isEnding)
         {
-            await _permit.AcquireAsync();
+            long bytes = _reader.ArgumentBytes + _transaction.Bytes + ServerLimits.InputBytes;
+            await _commandShare.GrowAsync(bytes, bytes + _reader.MissingBytes);
         }
         else
         {
-            _permit.Release();
+            _commandShare.Release();
         }
     }
 
@@ -271,9 +287,10 @@ internal sealed class RespSession : IDisposable
         string? problem = status == RespReadStatus.Command ? await CheckAsync(entry)
             : Encoding.ASCII.GetString(_reader.Problem);
         CommandKind kind = problem is null ? entry!.Kind : CommandKind.Local;
-        if (!MayJoin(kind))
+        if (!_pending.TryJoin(kind, _replies))
         {
-            await SettleAsync();
+            _pending.Submit(_replies);
+            await _pending.SettleAsync(_replies);
             _reservedBytes -= earlierBytes;
             _server.Memory.Release(ref earlierBytes);
         }
@@ -288,7 +305,13 @@ internal sealed class RespSession : IDisposable
         }
         else if (!TryAccept(entry!))
         {
-            await RunAloneAsync(entry!);
+            await (entry!.MayBeSlow ? SendAsync() : default);
+            await RunAloneAsync(entry);
+        }
+
+        if (!_transaction.IsOpen)
+        {
+            _commandShare.Release();
         }
 
         if (_pipe.Output.UnflushedBytes >= ServerLimits.OutputBytesMax)
@@ -332,7 +355,7 @@ internal sealed class RespSession : IDisposable
 
     private ValueTask AnswerAsync(CommandEntry entry) => entry.Kind switch
     {
-        CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies, _permit),
+        CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies, _replyShare),
         CommandKind.Connection => ConnectionCommands.AnswerAsync(
             entry.Code, CommandText.Words(_reader), _server.Group, _connection, _replies),
         CommandKind.DocumentRead => _documents.ReadAsync(entry.Code, _reader, _server.Documents!.Document!, _replies),
@@ -365,14 +388,6 @@ internal sealed class RespSession : IDisposable
         return "OOM command not allowed when used memory > 'maxmemory'.";
     }
 
-    private bool MayJoin(CommandKind kind) => kind switch
-    {
-        CommandKind.Write => _reads.Count == 0 && _documents.Count == 0 && !_writes.IsFull,
-        CommandKind.Read => _writes.Count == 0 && _documents.Count == 0 && !_reads.IsFull,
-        CommandKind.DocumentWrite => _writes.Count == 0 && _reads.Count == 0 && !_documents.IsFull,
-        _ => IsSettled,
-    };
-
     /// <returns>False if the command must run alone.</returns>
     private bool TryAccept(CommandEntry entry)
     {
@@ -385,12 +400,7 @@ internal sealed class RespSession : IDisposable
                 _writes.Propose(entry.Code, _write, _reader);
                 return true;
             case CommandKind.Read:
-                _reads.Add(entry.Code);
-                for (int i = 1; i < _reader.Count; i++)
-                {
-                    _reads.AddKey(_reader.Argument(i));
-                }
-
+                _reads.Add(entry.Code, _reader);
                 return true;
             case CommandKind.DocumentWrite:
                 _documents.Commit(entry.Code, _server.Documents!.Document!);
@@ -433,26 +443,10 @@ internal sealed class RespSession : IDisposable
         : entry.Kind == CommandKind.DocumentWrite ? _documents.Prepare(entry.Code, _reader, document)
         : null;
 
-    /// <summary>Waits for pending commands and writes their replies.</summary>
-    private ValueTask SettleAsync() =>
-        _writes.Count > 0 ? SettleWritesAsync()
-        : _documents.Count > 0 ? _documents.SettleAsync(_replies)
-        : _reads.Count > 0 ? _reads.SettleAsync(_pipe, _replies, _permit)
-        : default;
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask SettleWritesAsync()
-    {
-        while (!_writes.TryAnswerAll(_replies))
-        {
-            await _wakeup;
-        }
-    }
-
     private ValueTask SendAsync()
     {
         _server.Counters.AddCommands(_commands);
         _commands = 0;
-        return _pipe.Output.UnflushedBytes > 0 ? _pipe.FlushAsync() : default;
+        return _pipe.FlushAsync();
     }
 }

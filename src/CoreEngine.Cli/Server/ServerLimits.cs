@@ -27,12 +27,12 @@ internal static class ServerLimits
     /// <summary>Commands of one connection that start before the other connections get their turn.</summary>
     internal const int RoundCommandsMax = 256;
 
-    /// <summary>A connection needs a <see cref="TransferPermit"/> to buffer more of one command.</summary>
+    /// <summary>A connection needs a <see cref="TransferShare"/> to buffer more of one command.</summary>
     internal const int LargeCommandBytes = 32 * 1024;
 
     /// <summary>Buffers larger than this are released once they are not needed.</summary>
     internal const int KeptBytesMax = 64 * 1024;
 
-    /// <summary>How long a client may stall while something that it needs or holds has run out.</summary>
+    /// <summary>How long a client may stall while the memory for reading ahead has run out.</summary>
     internal static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 }

@@ -13,8 +13,9 @@ internal sealed class SessionParts : IDisposable
     internal SessionParts(ServerState server, SocketLoop loop, CallBatch calls)
     {
         Wakeup = new Wakeup(loop);
-        Writes = new PendingWrites(calls, server.Counters, Connection, Wakeup);
+        Connection = new ConnectionState(server.Group);
         Reads = new PendingReads(server, calls, Connection, Wakeup);
+        Writes = new PendingWrites(calls, server.Counters, Connection, Reads, Wakeup);
         Transaction = new ClientTransaction(server.Group, Connection, Writes);
     }
 
@@ -22,7 +23,7 @@ internal sealed class SessionParts : IDisposable
 
     internal RespReader Reader { get; } = new(new RespLimits());
 
-    internal ConnectionState Connection { get; } = new();
+    internal ConnectionState Connection { get; }
 
     internal PendingWrites Writes { get; }
 
@@ -38,6 +39,7 @@ internal sealed class SessionParts : IDisposable
     internal bool TryReset()
     {
         Connection.Reset();
+        Reads.Abandon();
         Documents.Reset();
         Transaction.Reset();
         return Reader.IsBetweenCommands && Writes.Count == 0 && Reads.Count == 0

@@ -53,6 +53,9 @@ internal sealed class LoopSocket : Stream
 
     internal SocketLoop Loop { get; }
 
+    /// <summary>The bytes sent and received so far.</summary>
+    internal long MovedBytes { get; private set; }
+
     private Readiness Wanted =>
         (_read.IsPending ? Readiness.Read : Readiness.None) | (_write.IsPending ? Readiness.Write : Readiness.None);
 
@@ -176,6 +179,7 @@ internal sealed class LoopSocket : Stream
 
         _isReadable = false;
         length = Socket.Receive(_target.Span, SocketFlags.None, out SocketError code);
+        MovedBytes += int.Max(0, length);
         error = ErrorOf(code);
         return code != SocketError.WouldBlock;
     }
@@ -191,6 +195,7 @@ internal sealed class LoopSocket : Stream
             int length = int.Max(0, Socket.Send(part, SocketFlags.None, out code));
             _unsent = _unsent[length..];
             _sentBytes += length;
+            MovedBytes += length;
         }
 
         error = ErrorOf(code);

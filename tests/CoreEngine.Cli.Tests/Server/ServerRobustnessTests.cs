@@ -62,7 +62,7 @@ public sealed class ServerRobustnessTests
         first.SendBytes(part);
         second.SendBytes(part);
         Assert.True(System.Threading.SpinWait.SpinUntil(
-            () => replica.State.Memory.LargeTransfers.CurrentCount == 0, TimeSpan.FromSeconds(30)));
+            () => replica.State.Memory.LargeCommands.Users.Holders == 2, TimeSpan.FromSeconds(30)));
         Assert.Equal(Large, wire.Call("GET", "a"));
     }
 

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.CommandLine;
 using System.Globalization;
@@ -15,7 +16,7 @@ using CoreEngine.Load.Resp;
 
 namespace CoreEngine.Load.Peers;
 
-/// <summary><c>redis</c>: SETs on three servers, against a Redis primary with two replicas.</summary>
+/// <summary><c>redis</c>: SETs and GETs on three servers, against a Redis primary with two replicas.</summary>
 /// <param name="floor">Null leaves out the comparison with the bare I/O.</param>
 internal sealed class RedisCommand(
     BenchRun run, RespCluster ours, RedisServers redis, int rounds, FloorServers? floor = null)
@@ -63,6 +64,11 @@ internal sealed class RedisCommand(
         foreach ((string flags, int requests) in Loads)
         {
             await command.CompareAsync(flags, server => BenchmarkAsync(server, flags, requests));
+        }
+
+        foreach (int percent in (int[])[10, 50])
+        {
+            await command.CompareAsync($"1 socket, {percent}% SET", server => MultiplexAsync(server, percent));
         }
 
         if (version < new Version(7, 2))
@@ -114,6 +120,61 @@ internal sealed class RedisCommand(
 
             return count;
         }
+    }
+
+    /// <summary>64 callers share one connection, as in StackExchange.Redis: each reply starts another command.
+    /// </summary>
+    private static async Task<(double Rate, long Count)> MultiplexAsync(IPEndPoint server, int writePercent)
+    {
+        string value = $"$256\r\n{new string('x', 256)}\r\n";
+        byte[][] sets = Encode(key => $"*3\r\n$3\r\nSET\r\n$7\r\nmix:{key:D3}\r\n{value}");
+        byte[][] gets = Encode(key => $"*2\r\n$3\r\nGET\r\n$7\r\nmix:{key:D3}\r\n");
+        long total = 0;
+        Throughput result =
+            await Throughput.OfAsync(async () => total = await OverheadRows.RoundAsync(1, 2, RepeatAsync));
+        return (result.Rate, total);
+
+        static byte[][] Encode(Func<int, string> text) =>
+            [.. Enumerable.Range(0, Keys).Select(key => Encoding.ASCII.GetBytes(text(key)))];
+
+        async Task<long> RepeatAsync(CancellationToken end)
+        {
+            using var client = new TcpClient { NoDelay = true };
+            await client.ConnectAsync(server, CancellationToken.None);
+            (ArrayBufferWriter<byte> output, byte[] input) = (new(), new byte[64 * 1024]);
+            (long sent, long answered, int held) = (0, 0, 0);
+            while (!end.IsCancellationRequested || answered < sent)
+            {
+                for (output.ResetWrittenCount(); !end.IsCancellationRequested && sent < answered + 64; sent++)
+                {
+                    output.Write(sent < Keys ? sets[sent]
+                        : (Random.Shared.Next(100) < writePercent ? sets : gets)[Random.Shared.Next(Keys)]);
+                }
+
+                await client.GetStream().WriteAsync(output.WrittenMemory, CancellationToken.None);
+                held += await client.GetStream().ReadAtLeastAsync(input.AsMemory(held), 1, true, CancellationToken.None);
+                answered += TakeReplies(input, ref held, value.Length);
+            }
+
+            return answered;
+        }
+    }
+
+    /// <summary>Removes the complete replies from the buffer, and returns their number.</summary>
+    private static int TakeReplies(byte[] input, ref int held, int valueBytes)
+    {
+        Span<byte> rest = input.AsSpan(0, held);
+        int count = 0;
+        for (; rest.Length >= 5 && (rest[0] != '$' || rest[1] != '2' || rest.Length >= valueBytes); count++)
+        {
+            rest = rest.StartsWith("+OK\r\n"u8) ? rest[5..]
+                : rest.StartsWith("$256\r"u8) ? rest[valueBytes..]
+                : throw new IOException($"a command failed: {Encoding.UTF8.GetString(rest)}");
+        }
+
+        rest.CopyTo(input);
+        held = rest.Length;
+        return count;
     }
 
     private async Task CompareAsync(string name, Func<IPEndPoint, Task<(double Rate, long Count)>> load)

@@ -1,3 +1,4 @@
+using System;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using CoreEngine.Settings;
@@ -7,10 +8,23 @@ namespace CoreEngine.Cli;
 /// <summary>Declares command-line options and checks their values.</summary>
 internal static class Syntax
 {
-    internal static Option<T> Option<T>(string name, string description) => new(name) { Description = description };
+    internal static Option<T> Option<T>(string name, string description)
+    {
+        var option = new Option<T>(name) { Description = description };
+        if (typeof(T) == typeof(double) || typeof(T) == typeof(double?))
+        {
+            option.Validators.Add(RefuseComma);
+        }
 
-    internal static Option<T> Option<T>(string name, T defaultValue, string description) =>
-        new(name) { Description = description, DefaultValueFactory = _ => defaultValue };
+        return option;
+    }
+
+    internal static Option<T> Option<T>(string name, T defaultValue, string description)
+    {
+        Option<T> option = Option<T>(name, description);
+        option.DefaultValueFactory = _ => defaultValue;
+        return option;
+    }
 
     internal static Option<T> Required<T>(string name, string description) =>
         new(name) { Description = description, Required = true };
@@ -35,6 +49,15 @@ internal static class Syntax
         if (!holds)
         {
             throw new BadInputException(complaint);
+        }
+    }
+
+    /// <summary>The parser would read 1,5 as 15.</summary>
+    private static void RefuseComma(OptionResult result)
+    {
+        if (result.Tokens is [{ Value: var text }] && text.Contains(',', StringComparison.Ordinal))
+        {
+            result.AddError($"{result.Option.Name}: is {SettingText.Quote(text)}; write a number such as 1.5 or 1500");
         }
     }
 

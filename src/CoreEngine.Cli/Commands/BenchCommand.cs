@@ -12,6 +12,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Bench.Page;
 using CoreEngine.Cli.Config;
+using CoreEngine.Settings;
 using Spectre.Console;
 
 namespace CoreEngine.Cli.Commands;
@@ -95,9 +96,9 @@ internal static class BenchCommand
     /// <summary>Reads a local address, or the name of a network interface.</summary>
     internal static IPAddress ReadBind(string text)
     {
-        if (IPAddress.TryParse(text, out IPAddress? address))
+        if ((AddressText.ParseLocal($"{text}:1") ?? AddressText.ParseLocal($"[{text}]:1")) is { } local)
         {
-            return address;
+            return local.Address;
         }
 
         NetworkInterface[] all = NetworkInterface.GetAllNetworkInterfaces();

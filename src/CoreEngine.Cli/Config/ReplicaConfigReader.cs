@@ -146,8 +146,9 @@ internal static class ReplicaConfigReader
             complaints.Require(fields.Has(key), key, "is missing; the sample replica.json shows it");
         }
 
-        complaints.Require(
-            config.Layout is null || config.Replica > 0 || !fields.Has("replica"), "replica", "must be 1 or more");
+        // An invalid ID reads as 0, and has its own message.
+        bool isZero = config.Replica == 0 && fields.Has("replica") && !complaints.Any;
+        complaints.Require(config.Layout is null || !isZero, "replica", "must be 1 or more");
     }
 
     private static ReplicaConfig ReadSettings(ref JsonFields fields, ReplicaConfig config, uint self)

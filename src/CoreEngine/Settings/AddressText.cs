@@ -41,7 +41,7 @@ internal static class AddressText
             : user >= 0 ? $"...{text[user..]}"
             : text;
         string cause = CauseOf(ClusterLayout.Expand(text.Trim(), 1)) is { } found ? $", which {found}" : "";
-        return $"is {SettingText.Quote(shown)}{cause}; expected {expected}";
+        return text is "" ? $"is required: {expected}" : $"is {SettingText.Quote(shown)}{cause}; expected {expected}";
     }
 
     private static string? CauseOf(string text)

@@ -1,4 +1,5 @@
 using System;
+using System.CommandLine;
 using System.IO;
 using System.Text;
 using System.Threading.Tasks;
@@ -82,6 +83,15 @@ public sealed class TypedValueTests : IDisposable
 
         Assert.Contains(cause, error, StringComparison.Ordinal);
         Assert.DoesNotContain("hunter2", error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_decimal_comma_is_not_a_thousands_separator()
+    {
+        var command = new Command("bench") { Syntax.Option<double>("--seconds", 5, "") };
+
+        Assert.Contains("is '1,5'", command.Parse(["--seconds", "1,5"]).Errors[0].Message, StringComparison.Ordinal);
+        Assert.Equal(1.5, command.Parse(["--seconds", "1.5"]).GetValue<double>("--seconds"));
     }
 
     [Theory]

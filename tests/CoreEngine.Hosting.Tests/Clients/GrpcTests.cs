@@ -134,6 +134,11 @@ public sealed class GrpcTests
             && it.Description!.Contains("belongs to cluster", StringComparison.Ordinal));
     }
 
+    /// <summary>Both sides take the path from one place, so no other test would notice a change.</summary>
+    [Fact]
+    public void The_stream_has_the_path_that_earlier_releases_use() =>
+        Assert.Equal("/coreengine.v1.Replica/Connect", CoreEngine.Clients.Wire.Replica.Connect.FullName);
+
     [InstalledFact("node", Packages = "nodejs npm")]
     [Trait("Category", "Slow")]
     public Task Node_calls_a_command_and_a_query_with_the_proto_file() => CheckCallerAsync(static _ =>

@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using System.Collections.ObjectModel;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Generated;
 

@@ -1,6 +1,7 @@
 using System.Threading;
 using System.Threading.RateLimiting;
 using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting.RateLimits;
 

@@ -1,6 +1,7 @@
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Recipes.Locks;
 using Operation = CoreEngine.Clients.Wire.LockCall.Types.Operation;

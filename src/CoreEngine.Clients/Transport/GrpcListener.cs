@@ -4,7 +4,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport.Tls;

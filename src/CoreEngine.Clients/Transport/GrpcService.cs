@@ -1,6 +1,5 @@
 using System;
 using System.Threading.Tasks;
-using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting;
 using CoreEngine.IO;

@@ -2,7 +2,6 @@ using System;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;

@@ -1,7 +1,5 @@
-using System;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Clients.Serving;
 using CoreEngine.IO;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;

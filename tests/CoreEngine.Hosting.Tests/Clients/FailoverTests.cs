@@ -4,7 +4,6 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Clients;
-using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Model;

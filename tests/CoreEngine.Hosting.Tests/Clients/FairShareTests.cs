@@ -2,7 +2,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Clients;
-using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using Google.Protobuf;

@@ -9,7 +9,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients;
-using CoreEngine.Clients.Serving;
+using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using Google.Protobuf;
 using Grpc.Core;

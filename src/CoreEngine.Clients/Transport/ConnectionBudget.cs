@@ -1,6 +1,6 @@
 using System.Threading;
 
-namespace CoreEngine.Clients.Serving;
+namespace CoreEngine.Clients.Transport;
 
 /// <summary>One connection's share of each pool. Thread-safe, except where it needs the replica's lock.</summary>
 /// <remarks>A connection gets more only while it holds less than is free (Choudhury and Hahne's dynamic threshold). So

@@ -1,7 +1,7 @@
 using System;
 using CoreEngine.Clients.Wire;
 
-namespace CoreEngine.Clients.Serving;
+namespace CoreEngine.Clients.Transport;
 
 /// <summary>The bytes of one call, from its first byte until the transport has sent its reply. Thread-safe.</summary>
 internal sealed class CallBudget(ConnectionBudget connection) : IDisposable

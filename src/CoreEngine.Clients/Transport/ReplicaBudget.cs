@@ -1,6 +1,6 @@
 using System.Threading;
 
-namespace CoreEngine.Clients.Serving;
+namespace CoreEngine.Clients.Transport;
 
 /// <summary>A part of the memory that a replica has for its clients.</summary>
 internal enum BudgetPool

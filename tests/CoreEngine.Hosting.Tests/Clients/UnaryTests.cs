@@ -113,9 +113,8 @@ public sealed class UnaryTests : IAsyncLifetime, IDisposable
     public async Task A_message_counts_while_it_arrives(string method)
     {
         using var leave = new CancellationTokenSource();
-        using var content = new UnfinishedContent(Prefix(ClientLimits.MessageBytesMax));
 
-        Task<HttpResponseMessage> call = PostAsync(method, content, leave.Token);
+        Task call = BeginLargestAsync(method, leave.Token);
 
         await UntilAsync(() => Budget.Used >= ClientLimits.MessageBytesMax);
         await leave.CancelAsync();
@@ -129,8 +128,7 @@ public sealed class UnaryTests : IAsyncLifetime, IDisposable
         using var leave = new CancellationTokenSource();
         for (int i = 1; i * ClientLimits.MessageBytesMax < 36 * ClientLimits.MiB; i++)
         {
-            using var content = new UnfinishedContent(Prefix(ClientLimits.MessageBytesMax));
-            _ = PostAsync("Command", content, leave.Token);
+            _ = BeginLargestAsync("Command", leave.Token);
             await UntilAsync(() => Budget.Used >= i * ClientLimits.MessageBytesMax);
         }
 
@@ -160,6 +158,12 @@ public sealed class UnaryTests : IAsyncLifetime, IDisposable
 
     private static async Task ExpectAsync(StatusCode status, Task call) =>
         Assert.Equal(status, (await Assert.ThrowsAsync<RpcException>(() => call)).StatusCode);
+
+    private async Task BeginLargestAsync(string method, CancellationToken token)
+    {
+        using var content = new UnfinishedContent(Prefix(ClientLimits.MessageBytesMax));
+        using HttpResponseMessage response = await PostAsync(method, content, token);
+    }
 
     private async Task<HttpResponseMessage> PostAsync(string method, HttpContent content, CancellationToken token)
     {

@@ -10,6 +10,7 @@ using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting.Farm;
 using CoreEngine.IO;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 
 namespace CoreEngine.Clients.Serving;
 
@@ -25,6 +26,7 @@ internal sealed class CallServer : ICallServer, IDisposable
     private static readonly TimeSpan DrainWait = TimeSpan.FromSeconds(5);
 
     private readonly uint _replica;
+    private readonly TimeSpan _proposalTimeout;
     private readonly Dictionary<string, IServedService> _services;
     private readonly ServiceMonitor _monitor;
     private readonly CallTelemetry _telemetry;
@@ -35,6 +37,7 @@ internal sealed class CallServer : ICallServer, IDisposable
     internal CallServer(Engine engine, Dictionary<string, IServedService> services, ServiceMonitor monitor)
     {
         (_replica, _services, _monitor, Stopping) = (engine.Replica, services, monitor, _stopping.Token);
+        _proposalTimeout = engine.Host.Options.ProposalTimeout;
         Condition = new(engine, services);
         Budget = new(long.Max(engine.Host.Options.Budget!.Bytes / BudgetParts, 2L * ClientLimits.ConnectionBytesMax));
         _telemetry = new($"{engine.Replica}", () => _sessions.Count);
@@ -98,7 +101,7 @@ internal sealed class CallServer : ICallServer, IDisposable
         try
         {
             reply = _services.TryGetValue(call.Service, out IServedService? service)
-                ? await service.ServeAsync(call, budget, token).ConfigureAwait(false)
+                ? await Start(service, call, budget, token).ConfigureAwait(false)
                 : null;
         }
         catch (OperationCanceledException) when (token.IsCancellationRequested)
@@ -159,6 +162,14 @@ internal sealed class CallServer : ICallServer, IDisposable
     /// <summary>The dictionary's own ToArray is atomic. OrderBy alone would count first and copy later.</summary>
     private IEnumerable<ClientSession> Sessions() =>
         _sessions.ToArray().OrderBy(static it => it.Key).Select(static it => it.Value);
+
+    /// <summary>What the call proposes enters the log before the call's deadline, or never.</summary>
+    private Task<Reply?> Start(IServedService service, Call call, CallBudget budget, CancellationToken token)
+    {
+        TimeSpan timeout = call.Timeout < _proposalTimeout ? call.Timeout : _proposalTimeout;
+        using var deadline = new CallDeadline(call.ReceivedMs + (long)timeout.TotalMilliseconds);
+        return service.ServeAsync(call, budget, token);
+    }
 
     private Reply NotDeployed(Call call)
     {

@@ -118,6 +118,7 @@ internal sealed class ClientSession : IDisposable
                 throw new InvalidOperationException("The client sends calls, and does not read their replies.");
             }
 
+            call.ReceivedMs = now;
             if (call.HasCancel)
             {
                 Cancel(call.Id);

@@ -52,6 +52,7 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
             throw new RpcException(new(StatusCode.InvalidArgument, mistake));
         }
 
+        (call.ReceivedMs, call.Timeout) = (Ambient.TickCount, context.Deadline - Ambient.UtcNow.UtcDateTime);
         call.Service = Call.NameOf(new(ServiceKind.Group, group));
         call.Trace = context.RequestHeaders.GetValue("traceparent") ?? "";
         Reply reply = await server.ServeAsync(call, budget, context.CancellationToken).ConfigureAwait(false);

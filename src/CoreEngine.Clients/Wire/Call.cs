@@ -1,3 +1,4 @@
+using System;
 using System.Security.Cryptography;
 using CoreEngine.Hosting;
 using CoreEngine.Model;
@@ -16,6 +17,12 @@ internal sealed partial class Call
 
     /// <summary>Empty unless it calls a replicated class.</summary>
     internal string Method => Command?.Method ?? Query?.Method ?? "";
+
+    /// <summary>On the replica: when it arrived, on <c>Ambient.TickCount</c>.</summary>
+    internal long ReceivedMs { get; set; }
+
+    /// <summary>On the replica: how long its caller waits from then, if it has said so.</summary>
+    internal TimeSpan Timeout { get; set; } = TimeSpan.MaxValue;
 
     internal static string NameOf(SharedService service) => $"{service.Kind}:{service.Name}";
 

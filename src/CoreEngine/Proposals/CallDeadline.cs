@@ -19,6 +19,8 @@ internal readonly ref struct CallDeadline
     /// <param name="tickCountMs">On <see cref="Ambient.TickCount"/>; 0 for none.</param>
     internal CallDeadline(long tickCountMs) => (_outerMs, _currentMs) = (_currentMs, tickCountMs);
 
+    internal static long CurrentMs => _currentMs;
+
     internal static bool IsSet => _currentMs != 0;
 
     public void Dispose() => _currentMs = _outerMs;

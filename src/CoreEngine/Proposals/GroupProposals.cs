@@ -122,7 +122,8 @@ internal sealed class GroupProposals
         source.Retry?.Attempts -= 1;
         var identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
         bool isPacked = (proposal.Kind & EntryFlags.Packed) != 0;
-        Order.Add(source, Pack(source, identity, proposal.Payload[identity.Bytes..], proposal.Level, isPacked), refusal);
+        ReadOnlySpan<byte> command = proposal.Payload[identity.Bytes..];
+        Order.Add(source, Pack(source, identity, command, proposal.Level, isPacked), refusal);
     }
 
     /// <summary>Writes a retry in the queue's layout.</summary>

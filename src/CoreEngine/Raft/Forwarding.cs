@@ -18,11 +18,11 @@ namespace CoreEngine.Raft;
 /// Frames are numbered per boot ID, and the leader drops one that is not newer than the last. It appends a frame only
 /// in the frame's term, and before its deadline. A Forward frame has the queue's layout, with the origin filled in,
 /// after <c>i64 deadline</c> on the leader's monotonic clock if <see cref="DeadlineFlag"/> is set.
-/// Accepted proposals get no reply: the origin recognizes them when it
-/// applies them. Those that another leader might accept are sent back (<see cref="ForwardReturns"/>). Other refusals go
-/// in a ForwardReply, whose header repeats the Forward frame's sequence and boot ID: <c>u64 code | u64 first | u64
-/// second | u64 correlation ...</c>. An empty Forward frame is a <see cref="ForwardFence"/>. Its reply has no
-/// correlations, and the last frame that was received in <c>first</c>.
+/// Accepted proposals get no reply: the origin recognizes them when it applies them. Those that another leader might
+/// accept are sent back (<see cref="ForwardReturns"/>). Other refusals go in a ForwardReply, whose header repeats the
+/// Forward frame's sequence and boot ID: <c>u64 code | u64 first | u64 second | u64 correlation ...</c>. An empty
+/// Forward frame is a <see cref="ForwardFence"/>. Its reply has no correlations, and the last frame that was received
+/// in <c>first</c>.
 /// </remarks>
 internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
 {

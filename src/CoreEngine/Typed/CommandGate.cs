@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
@@ -57,7 +58,12 @@ internal abstract class CommandGate(int waitingMax)
             return;
         }
 
-        Defer(call);
+        long deadlineMs = CallDeadline.CurrentMs;
+        Defer(outcome =>
+        {
+            using var deadline = new CallDeadline(deadlineMs);
+            call(outcome);
+        });
         group.Control.RequestArrived();
     }
 

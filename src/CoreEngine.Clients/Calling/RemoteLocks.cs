@@ -64,9 +64,9 @@ internal sealed class RemoteLocks(Caller caller, string service) : ILockTranspor
         return mustPersist && answer.Reply?.Failure is not null ? new(LockStatus.Unknown) : ReplyOf(answer);
     }
 
-    public LockReply? BeginWait(out IDisposable? slot) => (slot = caller.Watches.TryTake()) is null
-        ? new(LockStatus.LimitReached, Detail: WatchSlots.Full)
-        : null;
+    public (IDisposable? Slot, LockReply? Refusal) BeginWait() => caller.Watches.TryTake() is { } slot
+        ? (slot, null)
+        : (null, new LockReply(LockStatus.LimitReached, Detail: WatchSlots.Full));
 
     /// <remarks>A watch that no replica has answered says nothing of the request, so only the watch is repeated.
     /// </remarks>

@@ -29,12 +29,8 @@ internal interface ILockTransport
     ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken);
 
     /// <summary>Reserves what a queued request needs for all its watches. The caller disposes the slot.</summary>
-    /// <returns>Why the request cannot wait, or null.</returns>
-    LockReply? BeginWait(out IDisposable? slot)
-    {
-        slot = null;
-        return null;
-    }
+    /// <returns>A refusal if the request cannot wait.</returns>
+    (IDisposable? Slot, LockReply? Refusal) BeginWait() => default;
 
     /// <summary>Waits for the grant or end of a queued request. It may also return Queued, to be called again, or
     /// Unknown, to have the Acquire command repeated.</summary>

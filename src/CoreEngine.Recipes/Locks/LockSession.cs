@@ -189,12 +189,13 @@ internal sealed class LockSession
 
     private async ValueTask<LockReply> WaitAsync(LockCommand command, CancellationToken waiting, CancellationToken call)
     {
-        if (_transport.BeginWait(out IDisposable? reserved) is { } refusal)
+        (IDisposable? reserved, LockReply? refusal) = _transport.BeginWait();
+        using IDisposable? slot = reserved;
+        if (refusal is not null)
         {
-            return refusal;
+            return refusal.Value;
         }
 
-        using IDisposable? slot = reserved;
         using var either = CancellationTokenSource.CreateLinkedTokenSource(waiting, call);
         LockReply reply;
         do

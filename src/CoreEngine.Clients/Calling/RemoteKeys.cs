@@ -134,25 +134,24 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
             Answer answer = await caller.CallAsync(call, terms, default).ConfigureAwait(false);
             if (answer.Reply?.Query is not { IsGranted: true } reply)
             {
-                _failure = answer.Reply?.Failure?.Message;
-                return answer.Reply?.Query?.Error ?? _failure ?? answer.Cause;
+                return CauseOf(answer);
             }
 
             SessionToken at = reply.Evidence.ToResult().Token;
-            ByteString hash = part?.Hash ?? Bytes.Share(SHA256.HashData(reply.Result.Span));
-            if (part is null && _copy is { } same && same.Hash == hash)
+            part ??= new(at, Bytes.Share(SHA256.HashData(reply.Result.Span)), []);
+            if (_copy is { } same && same.Hash == part.Hash)
             {
-                return Adopt(same with { At = at });
+                return Adopt(same with { At = part.At });
             }
 
             KeyRingPage page = PageOf(reply.Result.Span);
-            if (part is not null && page.Version != version)
+            if (!part.Elements.IsEmpty && page.Version != version)
             {
                 (part, restarts) = (null, restarts + 1);
                 continue;
             }
 
-            (part, version) = (new(at, hash, part?.Elements.AddRange(page.Elements) ?? page.Elements), page.Version);
+            (part, version) = (part with { Elements = part.Elements.AddRange(page.Elements) }, page.Version);
             if (part.Elements.Count >= page.Count)
             {
                 return Adopt(part);
@@ -160,6 +159,12 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
         }
 
         return "the key ring kept changing while it was read";
+    }
+
+    private string CauseOf(in Answer answer)
+    {
+        string? failure = _failure = answer.Reply?.Failure?.Message;
+        return answer.Reply?.Query?.Error ?? failure ?? answer.Cause;
     }
 
     private string? Adopt(Copy copy)

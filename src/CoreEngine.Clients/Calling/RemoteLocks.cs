@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -64,6 +65,7 @@ internal sealed class RemoteLocks(Caller caller, string service) : ILockTranspor
         return mustPersist && answer.Reply?.Failure is not null ? new(LockStatus.Unknown) : ReplyOf(answer);
     }
 
+    [SuppressMessage("Reliability", "CA2000", Justification = "the slot goes to the caller")]
     public (IDisposable? Slot, LockReply? Refusal) BeginWait() => caller.Watches.TryTake() is { } slot
         ? (slot, null)
         : (null, new LockReply(LockStatus.LimitReached, Detail: WatchSlots.Full));

@@ -51,7 +51,7 @@ internal static class Ingress
         bool any = false;
         int credit = GroupCredits.TurnBytesMax;
         AdmissionWindow? window = WindowOf(group);
-        while ((group.Queue.Bytes > 0 || group.Proposals.HasRetries) && credit > 0)
+        while (HasWaiting(group) && credit > 0)
         {
             Span<byte> batch = Peek(group, window?.Room ?? long.MaxValue, out long deadline);
             bool isRetry = group.Proposals.HasRetries;
@@ -60,19 +60,8 @@ internal static class Ingress
                 break;
             }
 
-            // A follower with a full log can still forward, and HotStuff's proposals wait for its snapshot.
-            if (loop.Shard.IsLogFull && !group.Options.Protocol.CertifiesSnapshots
-                && group.Core.Status.Role == Role.Leader)
+            if (TryScreenOut(loop, group, batch, isRetry, deadline))
             {
-                RefuseAll(group, new Refusal(RefusalCode.LogFull));
-                return true;
-            }
-
-            bool isLate = deadline != 0 && loop.Shard.FreshNow() >= deadline;
-            if (isLate || (group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch)))
-            {
-                group.QueueHeldSince = 0;
-                Refuse(group, batch, isRetry, WhyHeld(group, isLate ? RefusalCode.QueueFull : RefusalCode.LinkFull));
                 return true;
             }
 
@@ -91,7 +80,7 @@ internal static class Ingress
         }
 
         // Retries that held the queue may have timed out, or been passed.
-        group.QueueHeldSince = group.Queue.Bytes == 0 && !group.Proposals.HasRetries ? 0 : group.QueueHeldSince;
+        group.QueueHeldSince = HasWaiting(group) ? group.QueueHeldSince : 0;
         return any;
     }
 
@@ -209,6 +198,34 @@ internal static class Ingress
         AdmissionWindow window = group.Proposals.Window ??= new(group.Proposals);
         window.Follow(term);
         return window;
+    }
+
+    private static bool HasWaiting(GroupRuntime group) => group.Queue.Bytes > 0 || group.Proposals.HasRetries;
+
+    /// <summary>Refuses a batch that is late, or everything if the log is full.</summary>
+    private static bool TryScreenOut(
+        EngineLoop loop, GroupRuntime group, ReadOnlySpan<byte> batch, bool isRetry, long deadline)
+    {
+        // A follower with a full log can still forward, and HotStuff's proposals wait for its snapshot.
+        if (loop.Shard.IsLogFull && !group.Options.Protocol.CertifiesSnapshots
+            && group.Core.Status.Role == Role.Leader)
+        {
+            RefuseAll(group, new Refusal(RefusalCode.LogFull));
+            return true;
+        }
+
+        bool isOverdue = group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch);
+        if (!isOverdue && (deadline == 0 || loop.Shard.FreshNow() < deadline))
+        {
+            return false;
+        }
+
+        Refusal refusal = isOverdue
+            ? new Refusal(RefusalCode.LinkFull, group.Core.Status.Leader)
+            : WhyHeld(group, RefusalCode.QueueFull);
+        group.QueueHeldSince = 0;
+        Refuse(group, batch, isRetry, refusal);
+        return true;
     }
 
     /// <summary>The next batch: retries, or else the head of the queue.</summary>

@@ -27,10 +27,10 @@ public sealed class LateAttemptTests
         script[2].WallOffsetNs = wallOffsetSeconds * Script.Second;
         _ = script.Rule(static (in header, _) =>
             Frames.Is(header, MessageType.Forward) && header.From == 2 ? FrameFate.Hold : FrameFate.Pass);
-        ulong value = script.World.NextValue();
-        Task<Receipt> held = ProposeKeyed(script, 2, value);
+        byte[] command = script.World.BytesOf(script.World.NextValue());
+        Task<Receipt> held = ProposeKeyed(script[2], command);
         Task<Receipt> plain = script[2].ProposeAsync(script.World.NextValue());
-        Assert.Equal(Outcome.Committed, script.Complete(ProposeKeyed(script, 3, value)).Outcome);
+        Assert.Equal(Outcome.Committed, script.Complete(ProposeKeyed(script[3], command)).Outcome);
         script.World.RunFor(StallNs);
         Assert.Equal(Outcome.Unknown, script.Complete(held).Outcome);
         Assert.Equal(Outcome.Unknown, script.Complete(plain).Outcome);
@@ -44,10 +44,10 @@ public sealed class LateAttemptTests
     public void A_keyed_command_that_waited_in_a_paused_replica_is_refused()
     {
         using Script script = Script.Started(new WorldOptions { Seed = 1, WatchesPeers = true });
-        ulong value = script.World.NextValue();
+        byte[] command = script.World.BytesOf(script.World.NextValue());
         script[2].PausedUntil = script.World.Now + StallNs;
-        Task<Receipt> paused = ProposeKeyed(script, 2, value);
-        Assert.Equal(Outcome.Committed, script.Complete(ProposeKeyed(script, 3, value)).Outcome);
+        Task<Receipt> paused = ProposeKeyed(script[2], command);
+        Assert.Equal(Outcome.Committed, script.Complete(ProposeKeyed(script[3], command)).Outcome);
         script.World.RunFor(StallNs);
         Assert.Equal(Outcome.Refused, script.Complete(paused).Outcome);
         script.UntilEqual();
@@ -81,16 +81,16 @@ public sealed class LateAttemptTests
         {
             script.World.RunFor(2 * StallNs);
             script[replica].WallOffsetNs = stepSeconds * Script.Second;
-            Assert.Equal(Outcome.Committed, script.Complete(ProposeKeyed(script, 2, script.World.NextValue())).Outcome);
+            byte[] command = script.World.BytesOf(script.World.NextValue());
+            Assert.Equal(Outcome.Committed, script.Complete(ProposeKeyed(script[2], command)).Outcome);
         }
     }
 
-    private static Task<Receipt> ProposeKeyed(Script script, uint replica, ulong value)
+    private static Task<Receipt> ProposeKeyed(SimulatedReplica replica, byte[] command)
     {
-        var terms = new ProposalTerms(EntryIdentity.OfKey(1, value, RetentionSeconds, 0));
-        ValueTask<Receipt> receipt =
-            script[replica].Runtime.Inbox.ProposeMemoryAsync(terms, script.World.BytesOf(value), default, default);
-        script[replica].Nudge();
+        var terms = new ProposalTerms(EntryIdentity.OfKey(1, Crc32C.Compute(command), RetentionSeconds, 0));
+        ValueTask<Receipt> receipt = replica.Runtime.Inbox.ProposeMemoryAsync(terms, command, default, default);
+        replica.Nudge();
         return AwaitAsync(receipt);
 
         static async Task<Receipt> AwaitAsync(ValueTask<Receipt> pending) => await pending.ConfigureAwait(false);

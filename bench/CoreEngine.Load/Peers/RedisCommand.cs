@@ -152,7 +152,8 @@ internal sealed class RedisCommand(
                 }
 
                 await client.GetStream().WriteAsync(output.WrittenMemory, CancellationToken.None);
-                held += await client.GetStream().ReadAtLeastAsync(input.AsMemory(held), 1, true, CancellationToken.None);
+                held += await client.GetStream().ReadAtLeastAsync(
+                    input.AsMemory(held), 1, true, CancellationToken.None);
                 answered += TakeReplies(input, ref held, value.Length);
             }
 

@@ -27,7 +27,7 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
     /// <summary>Index of the last command applied: the state digest belongs to it.</summary>
     internal ulong Index { get; private set; }
 
-    /// <summary>Like <see cref="Index"/>, but without ticks, markers and lock commands since the last restore.</summary>
+    /// <summary>Like <see cref="Index"/>, but without ticks, markers and locks since the last restore.</summary>
     internal ulong LastWrite { get; private set; }
 
     /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them. Also makes transactions

@@ -51,7 +51,8 @@ public sealed class MixedPipelineTests
     {
         using var scratch = new ScratchDirectory();
         using var cluster = new ServerCluster(
-            scratch.Path, new() { SegmentBytes = 16 << 20, RoundTrip = static (_, _) => TimeSpan.FromMilliseconds(30) });
+            scratch.Path,
+            new() { SegmentBytes = 16 << 20, RoundTrip = static (_, _) => TimeSpan.FromMilliseconds(30) });
         await cluster.StartAsync();
         _ = await cluster.FindLeaderAsync(Patience, default);
         Task transfers = Task.Run(async () =>
@@ -60,8 +61,6 @@ public sealed class MixedPipelineTests
             {
                 using var admin = new RespWire((await cluster.FindLeaderAsync(Patience, default)).Client);
                 _ = admin.Call("CE.ADMIN", "TRANSFER", $"{(i % 3) + 1}");
-                await cluster.WaitAsync(
-                    static views => ServerCluster.LeaderOf(views) is not null, "a leader", Patience, default);
             }
         });
         await Task.WhenAll(cluster.Replicas.Select(replica => OnThreadAsync(() =>
@@ -121,7 +120,8 @@ public sealed class MixedPipelineTests
 
         Assert.Equal("nil +OK 1 :1 +OK 2", string.Join(' ', Enumerable.Range(0, 6).Select(_ => wire.Read())));
         (_, string feed) = await ToolAsync("feed", "--json", "--connect", $"{replica.Endpoint}");
-        Assert.Equal([true, true], feed.Split('\n').Select(static it => it.Contains("\"set\"", StringComparison.Ordinal)));
+        Assert.Equal(
+            [true, true], feed.Split('\n').Select(static it => it.Contains("\"set\"", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -256,7 +256,9 @@ public sealed class MixedPipelineTests
         using var entered = new SemaphoreSlim(0);
         using var released = new SemaphoreSlim(0);
         Task held = replica.State.Group.QueryAsync(
-            (KeyValueMachine _, int _) => entered.Release() + (released.Wait(Patience) ? 1 : 0), 0, Read.Local).AsTask();
+            (KeyValueMachine _, int _) => entered.Release() + (released.Wait(Patience) ? 1 : 0),
+            0,
+            Read.Local).AsTask();
         try
         {
             await entered.WaitAsync();

@@ -21,9 +21,6 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
     /// <summary>In the store's group, so that locks follow its membership changes, backups and recovery.</summary>
     public LockTable Locks { get; } = new();
 
-    /// <summary>The reads of this replica's clients that wait for a position in the log.</summary>
-    internal ReadMarkers Markers { get; } = new();
-
     /// <summary>Index of the last command applied: the state digest belongs to it.</summary>
     internal ulong Index { get; private set; }
 
@@ -36,6 +33,9 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
 
     /// <summary>Called when <see cref="UpgradeGate.LevelRequest"/> is applied. Must not block.</summary>
     internal Action? LevelRequested { get; set; }
+
+    /// <summary>Called when one of the <see cref="ReadMarkers"/> is applied. Must not change the state.</summary>
+    internal Action<ReadOnlySpan<byte>, KeyValueStore>? MarkerApplied { get; set; }
 
     /// <summary>Commands touch memory only, and a bounded amount of it.</summary>
     public bool InlineSafe => true;
@@ -82,7 +82,7 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
 
             if (ReadMarkers.IsMarker(entry.Command))
             {
-                Markers.Apply(entry.Command, Store);
+                MarkerApplied?.Invoke(entry.Command, Store);
             }
             else if (entry.Command is not [(byte)KeyValueOperation.Tick])
             {

@@ -85,14 +85,14 @@ internal sealed class PendingReads(ServerState server, CallBatch calls, Connecti
     {
         Invariant.Holds(HasUnmarked);
         Invariant.Holds(!_isQuerying);
-        KeyValueMachine machine = server.Machine;
-        long bytes = _markedBytes + _commands.BoundOfReplies(StartOf(_runCount), machine.Store.Sizes, writtenBytes);
+        ValueSizes sizes = server.Machine.Store.Sizes;
+        long bytes = _markedBytes + _commands.BoundOfReplies(StartOf(_runCount), sizes, writtenBytes);
         if (bytes > ServerLimits.PendingBytesMax || !share.TryHold(bytes, isOptional: true))
         {
             return false;
         }
 
-        ulong tag = machine.Markers.Add(this, _runCount, marker);
+        ulong tag = server.Markers.Add(this, _runCount, marker);
         lock (_lock)
         {
             if (_runCount == _runs.Length)
@@ -159,7 +159,7 @@ internal sealed class PendingReads(ServerState server, CallBatch calls, Connecti
         }
         else
         {
-            server.Machine.Markers.Remove(run.Tag);
+            server.Markers.Remove(run.Tag);
         }
 
         _runsAnswered += _answered == run.End ? 1 : 0;
@@ -242,7 +242,7 @@ internal sealed class PendingReads(ServerState server, CallBatch calls, Connecti
     {
         for (int run = _runsAnswered; run < _runCount; run++)
         {
-            server.Machine.Markers.Remove(_runs[run].Tag);
+            server.Markers.Remove(_runs[run].Tag);
         }
     }
 

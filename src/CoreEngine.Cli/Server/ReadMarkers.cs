@@ -26,6 +26,8 @@ internal sealed class ReadMarkers
     private readonly Dictionary<ulong, (PendingReads Reads, int Run)> _waiting = [];
     private ulong _lastTag;
 
+    internal ReadMarkers(KeyValueMachine machine) => machine.MarkerApplied = Apply;
+
     internal static bool IsMarker(ReadOnlySpan<byte> command) => command.Length == Bytes
         && command is [(byte)KeyValueOperation.Expire, KeyBytes, ..]
         && command[(2 + KeyBytes)..] is [Expiry.Bytes, (byte)Never, ..];
@@ -51,7 +53,7 @@ internal sealed class ReadMarkers
     internal void Remove(ulong tag) => _ = Take(tag);
 
     /// <summary>On the state machine's thread: runs the reads that wait for this marker, if any do.</summary>
-    internal void Apply(ReadOnlySpan<byte> marker, KeyValueStore store)
+    private void Apply(ReadOnlySpan<byte> marker, KeyValueStore store)
     {
         ulong tag = BinaryPrimitives.ReadUInt64LittleEndian(marker[TagOffset..]);
         if (marker.StartsWith(_prefix) && Take(tag) is ({ } reads, int run))

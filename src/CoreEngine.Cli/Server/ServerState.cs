@@ -48,6 +48,8 @@ internal sealed class ServerState(
 
     internal UpgradeGate Upgrade { get; } = new(engine.Host, group);
 
+    internal ReadMarkers Markers { get; } = new((KeyValueMachine)group.Runtime.Machine);
+
     internal ServerCounters Counters { get; } = new();
 
     /// <summary>The server's document; null if it serves none.</summary>

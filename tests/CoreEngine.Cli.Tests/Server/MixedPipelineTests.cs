@@ -9,7 +9,6 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Server;
-using CoreEngine.Cli.Workload;
 using CoreEngine.Model;
 using Xunit;
 using static CoreEngine.Cli.Tests.Admin.AdminCalls;

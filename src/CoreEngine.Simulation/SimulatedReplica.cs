@@ -356,8 +356,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         return Runtime.Driver.TransferAsync(target, withinNs).AsTask();
     }
 
-    /// <summary>Proposes one value to a group other than the monitored one, and reports the receipt to the
-    /// checkers.</summary>
+    /// <summary>Proposes a value to a group other than the monitored one, and checks the receipt.</summary>
     internal Task<Receipt> ProposeTo(uint id, ulong value)
     {
         Span<byte> command = stackalloc byte[sizeof(ulong)];

@@ -167,7 +167,7 @@ internal sealed class CallServer : ICallServer, IDisposable
     private Task<Reply?> Start(IServedService service, Call call, CallBudget budget, CancellationToken token)
     {
         TimeSpan timeout = call.Timeout < _proposalTimeout ? call.Timeout : _proposalTimeout;
-        using var deadline = new CallDeadline(call.ReceivedMs + (long)timeout.TotalMilliseconds);
+        using var deadline = new CallDeadline(call.ReceivedNs + (long)timeout.TotalNanoseconds);
         return service.ServeAsync(call, budget, token);
     }
 

@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Clients.Serving;
 
@@ -103,6 +104,7 @@ internal sealed class ClientSession : IDisposable
 
     private void Receive(Calls batch)
     {
+        long receivedNs = MonotonicClock.Now();
         long now = Ambient.TickCount;
         Volatile.Write(ref _receivedMs, now);
         _ = _server.Condition.RenewAsync();
@@ -118,7 +120,7 @@ internal sealed class ClientSession : IDisposable
                 throw new InvalidOperationException("The client sends calls, and does not read their replies.");
             }
 
-            call.ReceivedMs = now;
+            call.ReceivedNs = receivedNs;
             if (call.HasCancel)
             {
                 Cancel(call.Id);

@@ -3,6 +3,7 @@ using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -52,7 +53,7 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
             throw new RpcException(new(StatusCode.InvalidArgument, mistake));
         }
 
-        (call.ReceivedMs, call.Timeout) = (Ambient.TickCount, context.Deadline - Ambient.UtcNow.UtcDateTime);
+        (call.ReceivedNs, call.Timeout) = (MonotonicClock.Now(), context.Deadline - Ambient.UtcNow.UtcDateTime);
         call.Service = Call.NameOf(new(ServiceKind.Group, group));
         call.Trace = context.RequestHeaders.GetValue("traceparent") ?? "";
         Reply reply = await server.ServeAsync(call, budget, context.CancellationToken).ConfigureAwait(false);

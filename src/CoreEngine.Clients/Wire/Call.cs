@@ -18,8 +18,8 @@ internal sealed partial class Call
     /// <summary>Empty unless it calls a replicated class.</summary>
     internal string Method => Command?.Method ?? Query?.Method ?? "";
 
-    /// <summary>On the replica: when it arrived, on <c>Ambient.TickCount</c>.</summary>
-    internal long ReceivedMs { get; set; }
+    /// <summary>On the replica: when it arrived, on the monotonic clock.</summary>
+    internal long ReceivedNs { get; set; }
 
     /// <summary>On the replica: how long its caller waits from then, if it has said so.</summary>
     internal TimeSpan Timeout { get; set; } = TimeSpan.MaxValue;

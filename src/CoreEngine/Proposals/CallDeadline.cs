@@ -1,5 +1,5 @@
 using System;
-using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Protocol;
 
 namespace CoreEngine.Proposals;
@@ -12,18 +12,18 @@ internal readonly ref struct CallDeadline
     private const int SpreadParts = 8;
 
     [ThreadStatic]
-    private static long _currentMs;
+    private static long _currentNs;
 
-    private readonly long _outerMs;
+    private readonly long _outerNs;
 
-    /// <param name="tickCountMs">On <see cref="Ambient.TickCount"/>; 0 for none.</param>
-    internal CallDeadline(long tickCountMs) => (_outerMs, _currentMs) = (_currentMs, tickCountMs);
+    /// <param name="deadlineNs">On <see cref="MonotonicClock"/>; 0 for none.</param>
+    internal CallDeadline(long deadlineNs) => (_outerNs, _currentNs) = (_currentNs, deadlineNs);
 
-    internal static long CurrentMs => _currentMs;
+    internal static long CurrentNs => _currentNs;
 
-    internal static bool IsSet => _currentMs != 0;
+    internal static bool IsSet => _currentNs != 0;
 
-    public void Dispose() => _currentMs = _outerMs;
+    public void Dispose() => _currentNs = _outerNs;
 
     /// <summary>The caller's side, before the enqueue: counts the proposal's time from now, and not from the shard's
     /// next turn, which a pause can delay without bound.</summary>
@@ -32,7 +32,7 @@ internal readonly ref struct CallDeadline
         (long nowNs, long leftNs) = (group.Shard.FreshNow(), group.Shard.ProposalTimeoutNs);
         if (IsSet)
         {
-            leftNs = long.Clamp(_currentMs - Ambient.TickCount, 0, leftNs / 1_000_000) * 1_000_000;
+            leftNs = long.Clamp(_currentNs - MonotonicClock.Now(), 0, leftNs);
         }
 
         source.Details.Call = (source.Correlation, nowNs + leftNs);

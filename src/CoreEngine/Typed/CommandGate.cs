@@ -58,10 +58,10 @@ internal abstract class CommandGate(int waitingMax)
             return;
         }
 
-        long deadlineMs = CallDeadline.CurrentMs;
+        long deadlineNs = CallDeadline.CurrentNs;
         Defer(outcome =>
         {
-            using var deadline = new CallDeadline(deadlineMs);
+            using var deadline = new CallDeadline(deadlineNs);
             call(outcome);
         });
         group.Control.RequestArrived();

@@ -2,7 +2,7 @@ using System;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Serving;
 using CoreEngine.Clients.Wire;
-using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using Google.Protobuf;
 using Xunit;
 
@@ -32,7 +32,7 @@ public sealed class LateCallTests
             {
                 Service = Call.NameOf(new(ServiceKind.Group, "notes")),
                 Command = new() { Method = nameof(Notes.Append), Arguments = arguments },
-                ReceivedMs = Ambient.TickCount - ageMs,
+                ReceivedNs = MonotonicClock.Now() - (ageMs * 1_000_000),
                 Timeout = TimeSpan.FromMilliseconds(timeoutMs),
             };
             return (await server.RunAsync(call, new(new(server.Budget)), default)).Command;

@@ -2,7 +2,7 @@
 // Method: single hops are delayed for longer than a key's retention. The monitor "at most once" checks every entry.
 using System;
 using System.Threading.Tasks;
-using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol;
@@ -62,7 +62,7 @@ public sealed class LateAttemptTests
         using Script script = Script.Started(new WorldOptions { Seed = 1, WatchesPeers = true });
         Task<Receipt> before = script[origin].ProposeAsync(script.World.NextValue());
         Task<Receipt> late;
-        using (new CallDeadline(Ambient.TickCount - 1))
+        using (new CallDeadline(MonotonicClock.Now() - 1))
         {
             late = script[origin].ProposeAsync(script.World.NextValue());
         }

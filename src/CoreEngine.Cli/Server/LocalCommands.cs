@@ -142,7 +142,7 @@ internal static class LocalCommands
         output.Bulk("server"u8);
         output.Bulk("coreengine"u8);
         output.Bulk("version"u8);
-        
+
         // Clients choose commands by this number: below 2.6, StackExchange.Redis rounds expiries down to seconds.
         output.Bulk("6.0.0"u8);
         output.Bulk("proto"u8);

@@ -1,6 +1,5 @@
 using System;
 using System.IO;
-using System.Linq;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Text;
@@ -26,14 +25,16 @@ internal sealed class ClientSecurity
     private readonly ReplicaConfig _config;
     private readonly Action<string> _log;
     private readonly Lock _lock = new();
-    private volatile Loaded _loaded;
+    private volatile Passwords _passwords;
+    private volatile SslStreamCertificateContext? _certificate;
+    private volatile string? _refusal;
     private long _loadedAtMs = Environment.TickCount64;
 
     /// <exception cref="BadInputException">A file is unusable.</exception>
     internal ClientSecurity(ReplicaConfig config, Action<string> log)
     {
         (_config, _log) = (config, log);
-        _loaded = Load();
+        (_passwords, _certificate) = (LoadPasswords(), LoadCertificate());
     }
 
     internal static ClientSecurity Open { get; } = new(new ReplicaConfig(), static _ => { });
@@ -56,10 +57,11 @@ internal sealed class ClientSecurity
     /// <summary>How long a connection may take for its TLS handshake and AUTH.</summary>
     internal TimeSpan LoginTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    internal SslStreamCertificateContext? Certificate => _loaded.Certificate;
+    internal SslStreamCertificateContext? Certificate => _certificate;
 
-    private bool IsReloadDue =>
-        Environment.TickCount64 - Volatile.Read(ref _loadedAtMs) >= _config.TlsReloadSeconds * 1000L;
+    /// <summary>A file that was caught half written locks clients out, so a refused one is read again soon.</summary>
+    private bool IsReloadDue => Environment.TickCount64 - Volatile.Read(ref _loadedAtMs)
+        >= (_refusal is null ? _config.TlsReloadSeconds : long.Min(_config.TlsReloadSeconds, 1)) * 1000L;
 
     /// <summary>Reads the passwords of the file that a setting or an option names.</summary>
     /// <exception cref="BadInputException">The file is unusable.</exception>
@@ -81,7 +83,7 @@ internal sealed class ClientSecurity
     /// <summary>Compares hashes in constant time, which reveals neither the content nor the length.</summary>
     internal Access AccessOf(ReadOnlySpan<byte> password)
     {
-        Loaded loaded = _loaded;
+        Passwords loaded = _passwords;
         byte[] hash = SHA256.HashData(password);
         return Contains(loaded.Admin, hash) ? Access.Admin : Contains(loaded.Client, hash) ? Access.Data : Access.None;
     }
@@ -89,9 +91,17 @@ internal sealed class ClientSecurity
     private static bool Contains(byte[][] hashes, byte[] hash) =>
         Array.Exists(hashes, known => CryptographicOperations.FixedTimeEquals(known, hash));
 
-    private static byte[][] HashesOf(string setting, string path) => path.Length == 0
-        ? []
-        : [.. ReadPasswords(setting, path).Select(static line => SHA256.HashData(Encoding.UTF8.GetBytes(line)))];
+    private static byte[][] HashesOf(string[] lines) =>
+        Array.ConvertAll(lines, static line => SHA256.HashData(Encoding.UTF8.GetBytes(line)));
+
+    private static byte[][] HashesOf(string setting, string path) =>
+        path.Length == 0 ? [] : HashesOf(ReadPasswords(setting, path));
+
+    private static byte[][] StillListed(byte[][] hashes, string path)
+    {
+        byte[][] listed = path.Length > 0 && SecretFile.TryReadLines(path) is { } lines ? HashesOf(lines) : hashes;
+        return Array.FindAll(hashes, hash => Contains(listed, hash));
+    }
 
     private void Reload()
     {
@@ -101,11 +111,12 @@ internal sealed class ClientSecurity
             {
                 try
                 {
-                    _loaded = Load();
+                    ReloadPasswords();
+                    _certificate = LoadCertificate();
                 }
                 catch (BadInputException error)
                 {
-                    _log($"the client port keeps its current certificate and passwords: {error.Message}");
+                    _log($"the client port keeps its current certificate: {error.Message}");
                 }
                 finally
                 {
@@ -115,21 +126,41 @@ internal sealed class ClientSecurity
         }
     }
 
-    private Loaded Load()
+    /// <summary>A refused file adds no password, but still revokes those that it no longer lists.</summary>
+    private void ReloadPasswords()
+    {
+        try
+        {
+            (_passwords, _refusal) = (LoadPasswords(), null);
+        }
+        catch (BadInputException error)
+        {
+            _passwords = new Passwords(
+                StillListed(_passwords.Client, _config.ClientPasswordFile),
+                StillListed(_passwords.Admin, _config.AdminPasswordFile));
+            if (_refusal != error.Message)
+            {
+                _refusal = error.Message;
+                _log("the client port accepts no new password, and none that was removed from a readable file: "
+                    + error.Message);
+            }
+        }
+    }
+
+    private Passwords LoadPasswords()
     {
         byte[][] client = HashesOf("clientPasswordFile", _config.ClientPasswordFile);
         byte[][] admin = HashesOf("adminPasswordFile", _config.AdminPasswordFile);
-        if (Array.Exists(client, hash => Contains(admin, hash)))
-        {
-            throw new BadInputException("adminPasswordFile: contains a client password; use a different one");
-        }
+        return Array.Exists(client, hash => Contains(admin, hash))
+            ? throw new BadInputException("adminPasswordFile: contains a client password; use a different one")
+            : new Passwords(client, admin);
+    }
 
+    private SslStreamCertificateContext? LoadCertificate()
+    {
         try
         {
-            return new Loaded(
-                client,
-                admin,
-                HasTls ? CredentialReader.ReadServer(_config.ClientTlsCertificate, _config.ClientTlsKey) : null);
+            return HasTls ? CredentialReader.ReadServer(_config.ClientTlsCertificate, _config.ClientTlsKey) : null;
         }
         catch (CredentialException error)
         {
@@ -137,5 +168,5 @@ internal sealed class ClientSecurity
         }
     }
 
-    private sealed record Loaded(byte[][] Client, byte[][] Admin, SslStreamCertificateContext? Certificate);
+    private sealed record Passwords(byte[][] Client, byte[][] Admin);
 }

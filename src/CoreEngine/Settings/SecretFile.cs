@@ -19,6 +19,23 @@ internal static class SecretFile
         : $"must be a token of at least {TokenLengthMin} ASCII characters without spaces; 'openssl rand -hex 32' "
             + "prints one");
 
+    /// <summary>The lines of a file that may have been refused. A secret that is not among them is revoked.</summary>
+    /// <returns>Null if the file is unreadable, or is a pipe, which is empty once it has been read.</returns>
+    internal static string[]? TryReadLines(string path)
+    {
+        try
+        {
+            using var reader = new StreamReader(path);
+            return reader.BaseStream.CanSeek
+                ? reader.ReadToEnd().Split(['\r', '\n'], StringSplitOptions.TrimEntries)
+                : null;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     private static string[] Read(string path, string kind, Func<string, string?> findMistake)
     {
         List<string> secrets = [];

@@ -62,12 +62,42 @@ public sealed class ClientSecurityTests : IDisposable
             """);
         await File.WriteAllTextAsync(_files.Sub("client"), "new");
         Run(wire, "AUTH old > -WRONGPASS | AUTH new > +OK");
-        await File.WriteAllTextAsync(_files.Sub("client"), string.Empty);
+        File.Delete(_files.Sub("client"));
         Run(wire, "AUTH new > +OK | AUTH x > -WRONGPASS | AUTH x > -WRONGPASS | PING > closed");
         using RespWire next = replica.Connect();
         Run(next, "GET a > -NOAUTH");
         Assert.StartsWith("[server", next.Call("HELLO", "2", "AUTH", "default", "new"), StringComparison.Ordinal);
         Run(next, "GET a > 1");
+    }
+
+    [Theory]
+    [InlineData("#old\r\n user \r\n", "admin", "boss", true)]
+    [InlineData("user # since May", "admin", "boss", false)]
+    [InlineData("# old", "admin", "boss", false)]
+    [InlineData("", "admin", "boss", false)]
+    [InlineData("user\nboss", "admin", "boss", true)]
+    [InlineData("user", "admin", "boss\n#note", true)]
+    [InlineData("user", "cert", "broken", true)]
+    public async Task ARefusedReload_StillRevokes(string client, string other, string text, bool keepsUser)
+    {
+        int logged = 0;
+        var security = new ClientSecurity(Load(Tls + Passwords) with { TlsReloadSeconds = 0 }, _ => logged++);
+        await File.WriteAllTextAsync(_files.Sub("client"), client);
+        await File.WriteAllTextAsync(_files.Sub(other), text);
+
+        await security.RefreshAsync();
+
+        Assert.Equal((Access.None, Access.Admin, 1), (security.AccessOf("old"u8), security.AccessOf("boss"u8), logged));
+        Assert.Equal(keepsUser ? Access.Data : Access.None, security.AccessOf("user"u8));
+
+        await File.WriteAllTextAsync(_files.Sub("admin"), "#boss");
+        await security.RefreshAsync();
+        Assert.Equal(Access.None, security.AccessOf("boss"u8));
+
+        await File.WriteAllTextAsync(_files.Sub("admin"), "chief");
+        await File.WriteAllTextAsync(_files.Sub("client"), "new");
+        await security.RefreshAsync();
+        Assert.Equal((Access.Data, Access.Admin), (security.AccessOf("new"u8), security.AccessOf("chief"u8)));
     }
 
     [Fact]

@@ -103,6 +103,8 @@ public sealed class AdminEndpointTests : IDisposable
         Assert.Equal(415, (await SendAsync(cluster, "snapshot", "[]", type: "text/plain")).Status);
         await File.WriteAllTextAsync(TokenFile(cluster), $"new-{Token}");
         Assert.Equal(401, (await SendAsync(cluster, "snapshot", "[]")).Status);
+        await File.WriteAllTextAsync(TokenFile(cluster), $"#new-{Token}\nnewer-{Token}");
+        Assert.Equal(401, (await SendAsync(cluster, "snapshot", "[]", token: $"new-{Token}")).Status);
         File.Delete(TokenFile(cluster));
         Assert.Equal(401, (await SendAsync(cluster, "snapshot", "[]", token: $"new-{Token}")).Status);
         Assert.False(HasSnapshot(cluster));

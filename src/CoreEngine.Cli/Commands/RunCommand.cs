@@ -63,18 +63,9 @@ internal static class RunCommand
         return command;
     }
 
-    private static ReplicaConfig Load(string path, uint? replica, bool withParent)
-    {
-        ReplicaConfig config = ReplicaConfigReader.Load(path, replica: replica);
-
-        // The servers of a demo inherit variables that were not meant for them.
-        if (!withParent)
-        {
-            ReplicaConfigReader.RefuseVariables(path, config.Replica, Environment.GetEnvironmentVariables());
-        }
-
-        return config;
-    }
+    /// <summary>The servers of a demo inherit variables that were not meant for them.</summary>
+    private static ReplicaConfig Load(string path, uint? replica, bool withParent) => ReplicaConfigReader.Load(
+        path, replica: replica, variables: withParent ? null : Environment.GetEnvironmentVariables());
 
     private static async Task<int> RunAsync(
         ReplicaConfig config, string? tracePath, bool joins, bool withParent, bool equivocates)

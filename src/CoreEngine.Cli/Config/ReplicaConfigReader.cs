@@ -41,10 +41,13 @@ internal static class ReplicaConfigReader
     /// <summary>Reads and checks a file. A relative data directory is resolved from the file's directory.</summary>
     /// <param name="replica">The value of <c>--replica</c>.</param>
     /// <param name="hostName">Null for this machine's.</param>
+    /// <param name="variables">The environment, if variables that look like settings are to be refused.</param>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
     internal static ReplicaConfig Load(
-        string path, bool needsDirectory = true, uint? replica = null, string? hostName = null)
+        string path, bool needsDirectory = true, uint? replica = null, string? hostName = null,
+        IDictionary? variables = null)
     {
+        // The file may be a pipe, which can be read only once.
         byte[] bytes = ReadFile(path);
         var complaints = new Complaints(path);
 
@@ -73,6 +76,11 @@ internal static class ReplicaConfigReader
         complaints.ThrowIfAny();
         ReplicaConfigCheck.Verify(config, complaints, needsDirectory && config.Layout is null);
         complaints.ThrowIfAny();
+        if (variables is not null)
+        {
+            RefuseVariables(path, bytes, config.Replica, variables);
+        }
+
         return config;
 
         string FullPath(string key, string file) => PathText.Resolve(
@@ -80,13 +88,11 @@ internal static class ReplicaConfigReader
     }
 
     /// <summary>Refuses variables that look like settings, unless they repeat what applies anyway.</summary>
-    /// <param name="path">A file that <see cref="Load"/> has accepted.</param>
-    /// <exception cref="BadInputException">Names the variables.</exception>
-    internal static void RefuseVariables(string path, uint replica, IDictionary variables)
+    private static void RefuseVariables(string path, byte[] bytes, uint replica, IDictionary variables)
     {
         var complaints = new Complaints("environment");
         JsonNode file = JsonNode.Parse(
-            ReadFile(path), null, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true })!;
+            bytes, null, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true })!;
         file["replica"] = replica;
         foreach (DictionaryEntry variable in variables)
         {

@@ -3,8 +3,10 @@
 using System;
 using System.Collections.Generic;
 using System.IO;
+using System.IO.Pipes;
 using System.Text;
 using CoreEngine.Cli.Config;
+using Microsoft.Win32.SafeHandles;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Config;
@@ -254,12 +256,21 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("COREENGINE_PASSWORD", "secret", false)]
     public void A_variable_that_would_be_ignored_is_refused(string name, string value, bool isRefused)
     {
-        uint replica = Load(Sound).Replica;
-
-        Exception? error = Record.Exception(() => ReplicaConfigReader.RefuseVariables(
-            _directory.Sub("replica.json"), replica, new Dictionary<string, string> { [name] = value }));
+        Exception? error = Record.Exception(() => Load(Sound, new() { [name] = value }));
 
         Assert.Equal(isRefused ? $"environment: {name}: has no effect" : null, error?.Message.Split(',')[0]);
+    }
+
+    [Fact]
+    public void The_file_may_be_a_pipe()
+    {
+        using var pipe = new AnonymousPipeServerStream(PipeDirection.Out);
+        using SafePipeHandle reader = pipe.ClientSafePipeHandle;
+        string path = $"/dev/fd/{pipe.GetClientHandleAsString()}";
+        pipe.Write(Encoding.UTF8.GetBytes(Sound.Replace("data", _directory.Sub("data"), StringComparison.Ordinal)));
+        pipe.SafePipeHandle.Dispose();
+
+        Assert.Equal(1u, ReplicaConfigReader.Load(path, variables: new Dictionary<string, string>()).Replica);
     }
 
     [Fact]
@@ -272,10 +283,10 @@ public sealed class ReplicaConfigTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
-    private ReplicaConfig Load(string text)
+    private ReplicaConfig Load(string text, Dictionary<string, string>? variables = null)
     {
         string path = _directory.Sub("replica.json");
         File.WriteAllBytes(path, Encoding.UTF8.GetBytes(text));
-        return ReplicaConfigReader.Load(path);
+        return ReplicaConfigReader.Load(path, variables: variables);
     }
 }

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers.Text;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
@@ -69,12 +70,20 @@ internal static class SecretFile
     /// <summary>The first word must be all markers, because a Base64 password can begin with two slashes.</summary>
     private static bool IsComment(string line) => !line.Split()[0].AsSpan().ContainsAnyExcept("#/;");
 
+    private static string? MarkerOf(string text) => text switch
+    {
+        ['#' or ';', ..] => text[..1],
+        ['/', '/', ..] => "//",
+        _ => null,
+    };
+
     /// <summary>Skipping "#abc" could lock its user out, and accepting it could admit a revoked one.</summary>
     private static string? FindAmbiguity(string line, string kind) => line switch
     {
-        ['#', ..] => $"begins with # and no space, so it could be a comment or a {kind}. Put a space after the # of "
-            + $"a comment, or choose a {kind} that does not begin with #",
-        _ when line.Split().Any(static word => word is "#" or "//") =>
+        _ when MarkerOf(line) is { } marker && (line.Any(char.IsWhiteSpace) || !Base64.IsValid(line)) =>
+            $"begins with {marker} and no space, so it could be a comment or a {kind}. Put a space after the {marker} "
+            + $"of a comment, or choose a {kind} that does not begin with {marker}",
+        _ when line.Split().Skip(1).Any(static word => MarkerOf(word) is not null) =>
             $"could be a {kind} with a comment after it. Put the comment on its own line, or choose another {kind}",
         _ when line.Any(static letter => letter != '\t' && SettingText.IsHidden(letter)) =>
             "has a hidden character, or bytes that are not text. Type the line again, and save the file as UTF-8",

@@ -64,14 +64,20 @@ public sealed class TypedValueTests : IDisposable
     [Fact]
     public void Comments_are_not_secrets()
     {
-        string text = "#\r\n# operators\r\n################\r\n// old\r\n; new\r\n\r\n  a#b c \r\n//Zm9v";
+        string text = "#\r\n# operators\r\n################\r\n// old\r\n; new\r\n\r\n  a#b c \r\n//Zm9vYg";
         File.WriteAllText(_files.Sub("file"), text, Encoding.Unicode);
 
-        Assert.Equal(["a#b c", "//Zm9v"], SecretFile.ReadPasswords(_files.Sub("file")));
+        Assert.Equal(["a#b c", "//Zm9vYg"], SecretFile.ReadPasswords(_files.Sub("file")));
     }
 
     [Theory]
     [InlineData("other\n#hunter2", "line 2: begins with #")]
+    [InlineData(";hunter2", "line 1: begins with ;")]
+    [InlineData("//hunter2", "line 1: begins with //")]
+    [InlineData("//hunter2 old", "line 1: begins with //")]
+    [InlineData("hunter2 #rotated in May", "with a comment")]
+    [InlineData("hunter2\t//old", "with a comment")]
+    [InlineData("hunter2 ; old", "with a comment")]
     [InlineData("hunter2 # operators", "line 1: could be a password with a comment")]
     [InlineData("hunter2\u00E4", "save the file as UTF-8")]
     [InlineData("# hunter2", "contains no password")]

@@ -94,15 +94,26 @@ internal static class ReplicaConfigReader
         JsonNode file = JsonNode.Parse(
             bytes, null, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true })!;
         file["replica"] = replica;
+        string[] keys = Keys.Split(", ");
         foreach (DictionaryEntry variable in variables)
         {
-            if (variable.Value is not "" && StrayName.KeyOf($"{variable.Key}", Keys.Split(", ")) is { } meant)
+            (string name, string value) = ($"{variable.Key}", $"{variable.Value}");
+            if (value.Length > 0 && StrayName.KeyOf(name, value, keys)?.Split(':')[0] is { } key)
             {
-                string key = meant.Split(':')[0];
                 complaints.Require(
-                    $"{file[key]}" == $"{variable.Value}",
-                    $"{variable.Key}",
+                    StrayName.Repeats(value, $"{file[key]}"),
+                    name,
                     $"has no effect, because the server reads only its file; unset it, and set \"{key}\" in {path}");
+            }
+            else if (value.Length > 0 && StrayName.KeyOf($"{name}_FILE", value, keys) is { } fileKey
+                && fileKey.EndsWith("PasswordFile", StringComparison.Ordinal))
+            {
+                // If the file is set, the variable may serve a script that writes it, or a client.
+                complaints.Require(
+                    $"{file[fileKey]}".Length > 0,
+                    name,
+                    $"has no effect, so no such password is required; write it into a file, and set \"{fileKey}\" in "
+                    + $"{path} to that file");
             }
         }
 

@@ -30,7 +30,8 @@ internal static class StraySettings
         foreach ((string path, string? value) in root.AsEnumerable())
         {
             // With an equal value nothing is lost, as when a script copies a variable into the section.
-            if (!string.IsNullOrWhiteSpace(value) && KeyOf(path, builder) is { } key && section[key] != value)
+            if (!string.IsNullOrWhiteSpace(value) && KeyOf(path, value, builder) is { } key
+                && !StrayName.Repeats(value, section[key]))
             {
                 string meant = $"{section.Path}:{key}";
                 binder.Fail(
@@ -42,15 +43,15 @@ internal static class StraySettings
     }
 
     /// <returns>The key in the section that a path outside it stands for, or null.</returns>
-    private static string? KeyOf(string path, CoreEngineBuilder builder)
+    private static string? KeyOf(string path, string value, CoreEngineBuilder builder)
     {
         string[] parts = path.Split(':');
         int depth = Array.FindIndex(parts, static part => Is(part, StrayName.Product));
         return depth switch
         {
             0 => null,
-            > 0 => StrayName.KeyOf(string.Join(':', parts[depth..]), Keys),
-            _ => StrayName.KeyOf(path, Keys) ?? (IsBeside(parts, builder) ? path : null),
+            > 0 => StrayName.KeyOf(string.Join(':', parts[depth..]), value, Keys),
+            _ => StrayName.KeyOf(path, value, Keys) ?? (IsBeside(parts, builder) ? path : null),
         };
     }
 

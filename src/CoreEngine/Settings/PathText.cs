@@ -40,7 +40,7 @@ internal static partial class PathText
         _ => null,
     };
 
-    [GeneratedRegex(@"\$[A-Za-z_{(]|%[A-Za-z_]\w*%")]
+    [GeneratedRegex(@"\$[A-Za-z_{(]|%[A-Za-z_]\w*%|%[A-Za-z](?![A-Za-z0-9])")]
     private static partial Regex Variable { get; }
 
     [GeneratedRegex(@"\{ *\w* *\}|<[\w -]+>")]

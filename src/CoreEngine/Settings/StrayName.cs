@@ -9,8 +9,14 @@ internal static class StrayName
 {
     internal const string Product = "CoreEngine";
 
-    /// <returns>The key that the name resembles, with ':' before each further word. Null if there is none.</returns>
-    internal static string? KeyOf(string name, IReadOnlyCollection<string> keys)
+    private static readonly string[] Parents =
+    [
+        "Peers", "Groups", "Documents", "NamedDocuments", "Backups", "Delete", "TransportSecurity", "PreferredZones",
+        "ShardCores", "Cores",
+    ];
+
+    /// <returns>The key that the name resembles, with ':' before each word of a child. Null if there is none.</returns>
+    internal static string? KeyOf(string name, string value, IReadOnlyCollection<string> keys)
     {
         string[] words = name.Split(['_', ':', '.', '-', ' '], StringSplitOptions.RemoveEmptyEntries);
         int start = words switch
@@ -21,18 +27,26 @@ internal static class StrayName
         };
 
         // Kubernetes describes a service named coreengine-peers in variables such as COREENGINE_PEERS_PORT.
-        bool isServiceLink = words.Any(static word => word is "PORT" or "SERVICE");
+        bool isServiceLink = words.Contains("SERVICE") || words.SkipLast(1).Contains("PORT")
+            || (words is [.., "PORT"] && value.Contains("://", StringComparison.Ordinal));
         for (int end = words.Length; end > start && !isServiceLink; end--)
         {
             string joined = string.Concat(words[start..end]);
             if (keys.FirstOrDefault(key => key.Equals(joined, StringComparison.OrdinalIgnoreCase)) is { } found)
             {
-                return string.Join(':', words[end..].Prepend(found));
+                return Parents.Contains(found, StringComparer.OrdinalIgnoreCase)
+                    ? string.Join(':', words[end..].Prepend(found))
+                    : MeansKey(found, string.Concat(words[end..])) ? found : null;
             }
         }
 
         return null;
     }
+
+    /// <summary>Whether a stray value equals the real setting, or the host or port in it.</summary>
+    internal static bool Repeats(string value, string? setting) => setting is not null && (setting == value
+        || setting.StartsWith($"{value}:", StringComparison.Ordinal)
+        || setting.EndsWith($":{value}", StringComparison.Ordinal));
 
     /// <summary>The Levenshtein distance, ignoring case.</summary>
     internal static int Distance(string left, string right)
@@ -50,4 +64,9 @@ internal static class StrayName
 
         return row[^1];
     }
+
+    /// <summary>REPLICA_ID is another name for the key Replica, but REPLICA_COUNT is something else.</summary>
+    private static bool MeansKey(string key, string rest) => (key.ToUpperInvariant(), rest.ToUpperInvariant())
+        is (_, "" or "MS" or "SECONDS" or "PATH") or ("REPLICA", "ID") or ("CLUSTER", "ID" or "NAME")
+        or ("CLIENT" or "LISTEN" or "ADVERTISE", "ADDRESS" or "HOST" or "PORT");
 }

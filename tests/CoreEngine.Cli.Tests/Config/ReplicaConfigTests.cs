@@ -252,6 +252,13 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("COREENGINE_ADMIN_PASSWORD_FILE", "admin", true)]
     [InlineData("COREENGINE_DIRECTORY", "data", false)]
     [InlineData("COREENGINE_REPLICA", "1", false)]
+    [InlineData("COREENGINE_REPLICA_ID", "1", false)]
+    [InlineData("COREENGINE_REPLICA_ID", "2", true)]
+    [InlineData("COREENGINE_REPLICA_COUNT", "3", false)]
+    [InlineData("COREENGINE_CLIENT_PORT", "27099", true)]
+    [InlineData("COREENGINE_CLIENT_PORT", "7201", false)]
+    [InlineData("COREENGINE_CLIENT_PORT", "tcp://10.0.0.1:6379", false)]
+    [InlineData("COREENGINE_PEERS_PORT_7101_TCP_PORT", "7101", false)]
     [InlineData("COREENGINE_PEERS_SERVICE_HOST", "10.0.0.1", false)]
     [InlineData("COREENGINE_PASSWORD", "secret", false)]
     public void A_variable_that_would_be_ignored_is_refused(string name, string value, bool isRefused)
@@ -259,6 +266,21 @@ public sealed class ReplicaConfigTests : IDisposable
         Exception? error = Record.Exception(() => Load(Sound, new() { [name] = value }));
 
         Assert.Equal(isRefused ? $"environment: {name}: has no effect" : null, error?.Message.Split(',')[0]);
+    }
+
+    [Theory]
+    [InlineData("COREENGINE_CLIENT_PASSWORD", "clientPasswordFile")]
+    [InlineData("COREENGINE_ADMIN_PASSWORD", "adminPasswordFile")]
+    public void A_password_in_a_variable_is_refused_unless_its_file_is_set(string name, string key)
+    {
+        Dictionary<string, string> variables = new() { [name] = "hunter2" };
+        const string Files = """ "clientPasswordFile": "c", "adminPasswordFile": "a", // """;
+
+        string error = Assert.Throws<BadInputException>(() => Load(Sound, variables)).Message;
+
+        Assert.Contains($"set \"{key}\"", error, StringComparison.Ordinal);
+        Assert.DoesNotContain("hunter2", error, StringComparison.Ordinal);
+        Assert.Equal(1u, Load(Sound.Replace("//", Files, StringComparison.Ordinal), variables).Replica);
     }
 
     [Fact]

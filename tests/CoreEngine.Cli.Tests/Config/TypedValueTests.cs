@@ -44,6 +44,8 @@ public sealed class TypedValueTests : IDisposable
     [InlineData("~/data", "only a shell")]
     [InlineData("$HOME/data", "variable")]
     [InlineData("%APPDATA%/data", "variable")]
+    [InlineData("%h/data", "variable")]
+    [InlineData("data-%i", "variable")]
     [InlineData("data-{ID}", "placeholder")]
     [InlineData("data ", "space")]
     [InlineData("'data'", "quotation marks")]

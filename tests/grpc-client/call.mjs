@@ -17,6 +17,7 @@ const call = (kind, method, values, rest) =>
     group: "notes",
     method,
     arguments: Buffer.from(JSON.stringify(values)),
+    ...(kind === "Command" && { notAfterUnixMs: Date.now() + 60_000 }),
     ...rest,
   });
 

@@ -4,6 +4,7 @@ Arguments: the address, the name in the replica's certificate, then the root, ke
 """
 import json
 import sys
+import time
 from pathlib import Path
 
 import grpc
@@ -20,8 +21,9 @@ replica = ReplicaStub(channel)
 
 
 def command(method, values, key=None):
-    reply = replica.Command(
-        CommandRequest(group="notes", method=method, arguments=json.dumps(values).encode(), key=key))
+    reply = replica.Command(CommandRequest(
+        group="notes", method=method, arguments=json.dumps(values).encode(), key=key,
+        not_after_unix_ms=int((time.time() + 60) * 1000)))
     text = reply.error.split(":")[0] if reply.error else json.loads(reply.result)
     return f"{CommandReply.Outcome.Name(reply.outcome)} {text}", reply.token
 

@@ -9,6 +9,7 @@ using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting.Farm;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 
@@ -30,6 +31,7 @@ internal sealed class CallServer : ICallServer, IDisposable
     private readonly Dictionary<string, IServedService> _services;
     private readonly ServiceMonitor _monitor;
     private readonly CallTelemetry _telemetry;
+    private readonly PauseWatch _pauses = new(MonotonicClock.Now);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<long, ClientSession> _sessions = new();
     private long _lastSession;
@@ -67,6 +69,17 @@ internal sealed class CallServer : ICallServer, IDisposable
 
     public async Task<Reply> ServeAsync(Call call, CallBudget budget, CancellationToken token)
     {
+        // gRPC says only how long the caller waits, and not since when.
+        if (call.Command is not null)
+        {
+            long readNs = call.ReceivedNs;
+            call.ReceivedNs = _pauses.EarliestArrivalNs(readNs);
+            if (call.ReceivedNs < readNs && DeadlineNs(call) <= readNs)
+            {
+                return Decline(call, "it was paused, so the call may be past its deadline. Repeat it");
+            }
+        }
+
         // A probe takes a second without a quorum, which the call would add to its own wait.
         Task renewal = Condition.RenewAsync();
         await (Condition.State.Declines is "" ? Task.CompletedTask : renewal).ConfigureAwait(false);
@@ -78,6 +91,7 @@ internal sealed class CallServer : ICallServer, IDisposable
 
     public void Dispose()
     {
+        _pauses.Dispose();
         _telemetry.Dispose();
         _stopping.Dispose();
     }
@@ -166,10 +180,12 @@ internal sealed class CallServer : ICallServer, IDisposable
     /// <summary>What the call proposes enters the log before the call's deadline, or never.</summary>
     private Task<Reply?> Start(IServedService service, Call call, CallBudget budget, CancellationToken token)
     {
-        TimeSpan timeout = call.Timeout < _proposalTimeout ? call.Timeout : _proposalTimeout;
-        using var deadline = new CallDeadline(call.ReceivedNs + (long)timeout.TotalNanoseconds);
+        using var deadline = new CallDeadline(DeadlineNs(call));
         return service.ServeAsync(call, budget, token);
     }
+
+    private long DeadlineNs(Call call) =>
+        call.ReceivedNs + (long)(call.Timeout < _proposalTimeout ? call.Timeout : _proposalTimeout).TotalNanoseconds;
 
     private Reply NotDeployed(Call call)
     {

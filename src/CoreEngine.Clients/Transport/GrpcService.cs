@@ -39,6 +39,23 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
         return reply;
     }
 
+    private static TimeSpan TimeLeft(Call call, DateTime deadline)
+    {
+        DateTimeOffset now = Ambient.UtcNow;
+        TimeSpan left = deadline - now.UtcDateTime;
+        if (call.Command is not { NotAfterUnixMs: not 0 and long notAfterMs })
+        {
+            return left;
+        }
+
+        long nowMs = now.ToUnixTimeMilliseconds();
+        return notAfterMs > nowMs ? TimeSpan.FromMilliseconds(double.Min(notAfterMs - nowMs, left.TotalMilliseconds))
+            : throw new RpcException(new(
+                StatusCode.DeadlineExceeded,
+                $"'not_after_unix_ms' is {notAfterMs}, and the replica's clock shows {nowMs}. The call had no effect. "
+                + "If it was not late, check the unit and both clocks."));
+    }
+
     private Task ServeAsync(IAsyncStreamReader<Calls> input, IServerStreamWriter<Replies> output, HttpContext context)
     {
         ConnectionBudget budget = context.Features.GetRequiredFeature<ConnectionBudget>();
@@ -53,7 +70,7 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
             throw new RpcException(new(StatusCode.InvalidArgument, mistake));
         }
 
-        (call.ReceivedNs, call.Timeout) = (MonotonicClock.Now(), context.Deadline - Ambient.UtcNow.UtcDateTime);
+        (call.ReceivedNs, call.Timeout) = (MonotonicClock.Now(), TimeLeft(call, context.Deadline));
         call.Service = Call.NameOf(new(ServiceKind.Group, group));
         call.Trace = context.RequestHeaders.GetValue("traceparent") ?? "";
         Reply reply = await server.ServeAsync(call, budget, context.CancellationToken).ConfigureAwait(false);

@@ -67,6 +67,22 @@ public sealed class UnaryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_command_runs_only_before_its_absolute_limit()
+    {
+        CommandRequest command = Append();
+        foreach (long past in new[] { long.MinValue, Ambient.UtcNow.AddHours(-1).ToUnixTimeMilliseconds() })
+        {
+            command.NotAfterUnixMs = past;
+            await ExpectAsync(StatusCode.DeadlineExceeded, _replica.CommandAsync(command).ResponseAsync);
+        }
+
+        command.NotAfterUnixMs = Ambient.UtcNow.AddHours(1).ToUnixTimeMilliseconds();
+        Assert.Equal("\"x\"", (await _replica.CommandAsync(command)).Result.ToStringUtf8());
+        command.NotAfterUnixMs = long.MaxValue;
+        Assert.Equal("\"xx\"", (await _replica.CommandAsync(command)).Result.ToStringUtf8());
+    }
+
+    [Fact]
     public Task A_compressed_call_is_refused() => ExpectAsync(
         StatusCode.Unimplemented,
         _replica.CommandAsync(Append(), new Metadata { { "grpc-internal-encoding-request", "gzip" } }).ResponseAsync);

@@ -50,9 +50,10 @@ internal sealed class TransferShare(TransferBudget budget, ClientPipe pipe, Wake
     /// <summary>Called at intervals while another connection waits for the budget.</summary>
     internal void CloseIfStalled()
     {
-        if (!pipe.IsWaitingForClient || pipe.MovedBytes - _progressBytes >= ProgressBytesMin)
+        long movedBytes = pipe.MovedBytes;
+        if (!pipe.IsWaitingForClient || movedBytes - _progressBytes >= ProgressBytesMin)
         {
-            (_progressBytes, _checks) = (pipe.MovedBytes, 0);
+            (_progressBytes, _checks) = (movedBytes, 0);
         }
         else if (++_checks == StalledChecks)
         {

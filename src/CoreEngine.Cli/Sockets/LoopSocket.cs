@@ -26,11 +26,11 @@ internal sealed class LoopSocket : Stream
 
     /// <summary>The poller has reported input since the last receive.</summary>
     private bool _isReadable;
-    private bool _isClosed;
 
     /// <summary>The bytes sent in <see cref="_round"/>.</summary>
     private int _sentBytes;
     private long _round;
+    private long _totalSentBytes;
 
     /// <param name="socket">A connected socket, which this object now owns.</param>
     internal LoopSocket(Socket socket, SocketLoop loop)
@@ -53,8 +53,16 @@ internal sealed class LoopSocket : Stream
 
     internal SocketLoop Loop { get; }
 
-    /// <summary>The bytes sent and received so far.</summary>
-    internal long MovedBytes { get; private set; }
+    internal bool IsClosed { get; private set; }
+
+    internal long ReceivedBytes { get; private set; }
+
+    /// <summary>Asks the kernel. Null if it does not tell, or the socket is closed.</summary>
+    internal TcpCounters? Counters => IsClosed ? null : TcpCounters.Of(Socket);
+
+    /// <summary>The bytes received and delivered so far. The bytes sent are a poor measure: a full send buffer takes no
+    /// more until the peer has read a large part of it.</summary>
+    internal long MovedBytes => ReceivedBytes + (Counters?.AcknowledgedBytes ?? _totalSentBytes);
 
     private Readiness Wanted =>
         (_read.IsPending ? Readiness.Read : Readiness.None) | (_write.IsPending ? Readiness.Write : Readiness.None);
@@ -67,7 +75,7 @@ internal sealed class LoopSocket : Stream
             return new(ReadOnLoopAsync(buffer));
         }
 
-        ObjectDisposedException.ThrowIf(_isClosed, this);
+        ObjectDisposedException.ThrowIf(IsClosed, this);
         Invariant.Holds(!_read.IsPending);
         _target = buffer;
         if (TryReceive(out int length, out Exception? error))
@@ -86,7 +94,7 @@ internal sealed class LoopSocket : Stream
             return new(WriteOnLoopAsync(buffer));
         }
 
-        ObjectDisposedException.ThrowIf(_isClosed, this);
+        ObjectDisposedException.ThrowIf(IsClosed, this);
         Invariant.Holds(!_write.IsPending);
         _unsent = buffer;
         if (TrySend(out Exception? error))
@@ -118,7 +126,7 @@ internal sealed class LoopSocket : Stream
     /// <summary>Continues the operations that the poller has reported as ready.</summary>
     internal void OnReady(Readiness ready)
     {
-        if (_isClosed)
+        if (IsClosed)
         {
             return;
         }
@@ -139,11 +147,11 @@ internal sealed class LoopSocket : Stream
 
     protected override void Dispose(bool disposing)
     {
-        if (!_isClosed)
+        if (!IsClosed)
         {
             Invariant.Holds(Loop.IsCurrent);
             Watch(Readiness.None);
-            _isClosed = true;
+            IsClosed = true;
             Socket.Dispose();
             _read.Abort();
             _write.Abort();
@@ -179,7 +187,7 @@ internal sealed class LoopSocket : Stream
 
         _isReadable = false;
         length = Socket.Receive(_target.Span, SocketFlags.None, out SocketError code);
-        MovedBytes += int.Max(0, length);
+        ReceivedBytes += int.Max(0, length);
         error = ErrorOf(code);
         return code != SocketError.WouldBlock;
     }
@@ -195,7 +203,7 @@ internal sealed class LoopSocket : Stream
             int length = int.Max(0, Socket.Send(part, SocketFlags.None, out code));
             _unsent = _unsent[length..];
             _sentBytes += length;
-            MovedBytes += length;
+            _totalSentBytes += length;
         }
 
         error = ErrorOf(code);

@@ -1,7 +1,10 @@
 using System;
 using System.Linq;
+using System.Net;
+using System.Net.Sockets;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Server;
+using CoreEngine.Cli.Sockets;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Server;
@@ -33,6 +36,28 @@ public sealed class LargeTransferTests
         }
 
         await UntilAsync(() => replica.State.Memory.LargeCommands.Users == (0, 0));
+    }
+
+    [Fact]
+    public async Task AReply_MovesAsTheClientTakesIt_NotAsTheKernelBuffersIt()
+    {
+        byte[] reply = new byte[100_000];
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        using var client = new TcpClient(AddressFamily.InterNetwork) { ReceiveBufferSize = 8192 };
+        await client.ConnectAsync((IPEndPoint)listener.LocalEndpoint);
+        using Socket accepted = await listener.AcceptSocketAsync();
+        accepted.SendBufferSize = 2 * reply.Length;
+        await using var socket = new LoopSocket(accepted, replica.Loop);
+
+        await socket.WriteAsync(reply);
+        Assert.InRange(socket.MovedBytes, 0, reply.Length / 2);
+
+        await client.GetStream().ReadExactlyAsync(reply);
+        await UntilAsync(() => socket.MovedBytes >= reply.Length);
+        socket.Abort();
+        await UntilAsync(() => socket.IsClosed);
     }
 
     [Theory]

@@ -40,6 +40,9 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     /// <summary>Whether EXEC would propose an entry.</summary>
     internal bool IsReady => IsOpen && !_hasFailed && !_wantsWatch;
 
+    /// <summary>Whether EXEC would change the store.</summary>
+    internal bool IsReadyToWrite => IsReady && _hasWrites;
+
     internal int Bytes => _entry.WrittenCount + _known.WrittenCount;
 
     /// <summary>The memory to reserve for the queued writes.</summary>

@@ -104,6 +104,16 @@ internal sealed class ConnectionState(Group group) : IDisposable
         _repeated = 0;
     }
 
+    /// <summary>Ends a write or transaction that is not proposed, and returns its error reply.</summary>
+    internal string Refuse(string refusal)
+    {
+        // The first attempt of a repeated write may have taken effect.
+        ulong sequence = _repeated;
+        SkipSequence();
+        return sequence == 0 ? refusal
+            : Encoding.ASCII.GetString(TextOfUnknown(new Receipt { Outcome = Outcome.Unknown, Sequence = sequence }));
+    }
+
     /// <summary>The error text for a write with an unknown outcome. Allocates, because this is rare.</summary>
     internal byte[] TextOfUnknown(in Receipt receipt) => Encoding.ASCII.GetBytes(HasSession
         ? $"UNKNOWN the write timed out and takes effect at most once; to resolve it, send SESSION REPEAT "

@@ -40,6 +40,7 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly ServerState _state;
     private readonly Socket _listener;
     private readonly SocketLoop _loop;
+    private readonly PauseWatch _pauses;
     private readonly ColdPool<SessionParts> _parts;
     private readonly Lock _lock = new();
     private readonly Dictionary<RespSession, Task> _sessions = [];
@@ -56,8 +57,11 @@ internal sealed class RespServer : IAsyncDisposable
         _loop = new SocketLoop(isPortable, calls.Submit, error => state.LogFailure("serving clients", error));
         _parts = new ColdPool<SessionParts>(
             () => new SessionParts(state, _loop, calls), static parts => parts.TryReset(), PartsKeptMax);
+        _pauses = new PauseWatch(
+            state.Engine.Host, () => _loop.Post(_ => ForEachSession(static session => session.NoticePause()), null));
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
+            _pauses.RunAsync(_stopTicking.Token),
             ExpiryTicker.RunAsync(state, _stopTicking.Token),
             LockCommands.ExpireSessionsAsync(state, _stopTicking.Token));
     }
@@ -208,7 +212,7 @@ internal sealed class RespServer : IAsyncDisposable
         RespSession session;
         try
         {
-            session = new RespSession(new LoopSocket(socket, _loop), _state, _parts);
+            session = new RespSession(new LoopSocket(socket, _loop), _state, _parts, _pauses);
         }
         catch
         {

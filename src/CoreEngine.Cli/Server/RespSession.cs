@@ -44,6 +44,7 @@ internal sealed class RespSession : IDisposable
     private readonly TransferShare _replyShare;
     private readonly ClientLogin _login;
     private readonly Inquiries _inquiries;
+    private readonly LateInput _late;
     private RespWriter _replies;
     private long _commands;
 
@@ -68,7 +69,8 @@ internal sealed class RespSession : IDisposable
     /// <param name="socket">The socket, which the session now owns.</param>
     /// <param name="server">The state shared by all sessions.</param>
     /// <param name="pool">The pool of session buffers.</param>
-    internal RespSession(LoopSocket socket, ServerState server, ColdPool<SessionParts> pool)
+    /// <param name="pauses">Tells when the process was paused.</param>
+    internal RespSession(LoopSocket socket, ServerState server, ColdPool<SessionParts> pool, PauseWatch pauses)
     {
         _socket = socket;
         _server = server;
@@ -78,6 +80,7 @@ internal sealed class RespSession : IDisposable
         _parts = pool.Rent();
         _wakeup = _parts.Wakeup;
         _pipe = new ClientPipe(socket, _login, server, _wakeup);
+        _late = new LateInput(pauses, socket, _pipe);
         _commandShare = new TransferShare(server.Memory.LargeCommands, _pipe, _wakeup);
         _replyShare = new TransferShare(server.Memory.LargeReplies, _pipe, _wakeup);
         _pending = new PendingCommands(server, _parts, _pipe, _replyShare);
@@ -99,6 +102,7 @@ internal sealed class RespSession : IDisposable
     /// <exception cref="IOException">The connection broke.</exception>
     internal async Task RunAsync()
     {
+        _late.Notice();
         await _login.HandshakeAsync();
         try
         {
@@ -129,6 +133,9 @@ internal sealed class RespSession : IDisposable
 
     /// <summary>Any thread: commands that have not started are answered with an error.</summary>
     internal void RefuseRest() => _refusal = ShuttingDown;
+
+    /// <summary>The writes that have waited through a pause of the process will be refused.</summary>
+    internal void NoticePause() => _late.Notice();
 
     /// <summary>Any thread: ends the session at once.</summary>
     internal void Abort() => _socket.Abort();
@@ -195,6 +202,7 @@ internal sealed class RespSession : IDisposable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private async ValueTask TakeAllAsync(ReadOnlySequence<byte> input)
     {
+        _late.Begin(input.Length);
         for (int taken = 1; !_isEnding && !_pipe.IsOverrun; taken++)
         {
             RespReadStatus status = _reader.Read(ref input);
@@ -203,13 +211,14 @@ internal sealed class RespSession : IDisposable
                 break;
             }
 
-            await TakeAsync(status);
+            await TakeAsync(status, input.IsEmpty);
             if (taken % ServerLimits.RoundCommandsMax == 0)
             {
                 await _socket.Loop.NextRound();
             }
         }
 
+        _late.End(_reader.IsBetweenCommands);
         _reader.Trim();
     }
 
@@ -280,19 +289,24 @@ internal sealed class RespSession : IDisposable
 
     /// <summary>Handles the parsed command, after waiting for earlier ones if ordering requires it.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask TakeAsync(RespReadStatus status)
+    private async ValueTask TakeAsync(RespReadStatus status, bool isLast)
     {
         long earlierBytes = _reservedBytes;
         CommandEntry? entry = status == RespReadStatus.Command ? CommandTable.Find(_reader.Argument(0)) : null;
         string? problem = status == RespReadStatus.Command ? await CheckAsync(entry)
             : Encoding.ASCII.GetString(_reader.Problem);
         CommandKind kind = problem is null ? entry!.Kind : CommandKind.Local;
-        if (!_pending.TryJoin(kind, _replies))
+        bool isLate = IsLateWrite(kind, entry, isLast);
+        if (isLate || !_pending.TryJoin(kind, _replies))
         {
             _pending.Submit(_replies);
             await _pending.SettleAsync(_replies);
             _reservedBytes -= earlierBytes;
             _server.Memory.Release(ref earlierBytes);
+            if (isLate || IsLateWrite(kind, entry, isLast))
+            {
+                problem = RefuseLate(entry!);
+            }
         }
 
         _commands++;
@@ -320,13 +334,22 @@ internal sealed class RespSession : IDisposable
         }
     }
 
+    /// <param name="kind">Local if the command has been refused already.</param>
+    private bool IsLateWrite(CommandKind kind, CommandEntry? entry, bool isLast) => kind != CommandKind.Local
+        && (_transaction.IsOpen ? entry!.Code == CommandCode.Exec && _transaction.IsReadyToWrite : entry!.IsWrite)
+        && _late.Includes(isLast);
+
+    private string RefuseLate(CommandEntry entry) =>
+        entry.UsesDocument ? LateInput.Refusal : _connection.Refuse(LateInput.Refusal);
+
     /// <summary>Returns the error reply if the command cannot run, or else null.</summary>
     private ValueTask<string?> CheckAsync(CommandEntry? entry)
     {
         string? problem = _refusal ?? _login.Deny(entry) ?? FindProblem(entry) ?? Admit(entry!);
         return problem is not null ? new(problem)
             : entry!.Code is CommandCode.Auth or CommandCode.Hello ? _login.RefreshAsync()
-            : entry.Code == CommandCode.Exec && _transaction.IsReady ? _server.Upgrade.EnableTransactionsAsync()
+            : entry.Code == CommandCode.Exec && _transaction.IsReady
+                ? _server.Upgrade.EnableTransactionsAsync(_connection)
             : entry.Kind == CommandKind.Write && _write.Operation >= KeyValueOperation.IncrementBy
                 && !_server.Upgrade.IsOpen && !_transaction.IsOpen ? _server.Upgrade.WaitAsync()
             : default;

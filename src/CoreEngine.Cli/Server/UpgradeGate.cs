@@ -60,27 +60,40 @@ internal sealed class UpgradeGate
     }
 
     /// <returns>The error reply, or null if a transaction may be proposed.</returns>
-    internal ValueTask<string?> EnableTransactionsAsync() =>
+    internal ValueTask<string?> EnableTransactionsAsync(ConnectionState connection) =>
         _machine.IsByzantine ? new("EXECABORT a HotStuff server has no transactions; send the commands without MULTI")
         : AllowsTransactions ? default
-        : RequestTransactionsAsync();
+        : RequestTransactionsAsync(connection);
 
-    private async ValueTask<string?> RequestTransactionsAsync()
+    private async ValueTask<string?> RequestTransactionsAsync(ConnectionState connection)
     {
+        if (connection.Outage.IsActive)
+        {
+            return connection.Refuse(RefusalReply.TextOf(connection.Outage.Refusal));
+        }
+
         if (await WaitAsync() is { } problem)
         {
             return problem;
         }
 
+        long startMs = Environment.TickCount64;
         Receipt receipt = await _group.ProposeAsync(LevelRequest);
+        if (receipt.Outcome != Outcome.Committed && !AllowsTransactions)
+        {
+            // Whatever becomes of the request, the transaction has had no effect.
+            Refusal cause = Outage.CauseOf(receipt, startMs);
+            connection.Outage.Record(cause, startMs);
+            return connection.Refuse(RefusalReply.TextOf(cause));
+        }
+
         long endMs = Environment.TickCount64 + TransactionGraceMs;
-        while (receipt.Outcome == Outcome.Committed && !AllowsTransactions && Environment.TickCount64 < endMs)
+        while (!AllowsTransactions && Environment.TickCount64 < endMs)
         {
             await Task.Delay(PollMs);
         }
 
         return AllowsTransactions ? null
-            : receipt.Outcome == Outcome.Refused ? RefusalReply.TextOf(receipt.Refusal)
             : "UPGRADING transactions are enabled once the leader has seen every member run 0.3.0 or later; "
                 + "finish the upgrade, or start or remove the members that are down";
     }

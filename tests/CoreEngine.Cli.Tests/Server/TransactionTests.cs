@@ -139,6 +139,32 @@ public sealed class TransactionTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task TheFirstTransactions_WithoutAQuorum_AreRefusedLikeWrites()
+    {
+        using var scratch = new ScratchDirectory(AppContext.BaseDirectory);
+        using ServerCluster cluster = DemoCluster.Format(scratch.Path);
+        await cluster.StartAsync();
+        ServerProcess leader = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(60), default);
+        using var wire = new RespWire(leader.Client);
+        await UntilAsync(() => wire.Call("DECR", "n").StartsWith(':'));
+        await Task.WhenAll(cluster.Replicas.Where(it => it != leader).Select(static it => it.KillAsync()));
+
+        Assert.Matches("^-(ERR refused|NOLEADER) ", Execute(wire, "INCR n"));
+    }
+
+    [Fact]
+    public async Task TheFirstTransaction_BehindAFailedCommand_IsRefusedAtOnce()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using var connection = new ConnectionState(replica.State.Group);
+        var cause = new Refusal(RefusalCode.NoQuorum, 3500);
+        connection.Outage.Record(cause, Environment.TickCount64 - 3500);
+
+        Assert.Equal(RefusalReply.TextOf(cause), await replica.State.Upgrade.EnableTransactionsAsync(connection));
+    }
+
+    [Fact]
     public void AValueThatNoLongerFits_FailsAlone_AndApplyingAllocatesNothing()
     {
         var store = new KeyValueStore(new KeyValueStoreOptions());

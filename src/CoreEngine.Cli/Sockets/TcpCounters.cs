@@ -1,6 +1,5 @@
 using System;
 using System.Net.Sockets;
-using System.Runtime.InteropServices;
 
 namespace CoreEngine.Cli.Sockets;
 
@@ -25,8 +24,8 @@ internal readonly record struct TcpCounters(uint SinceSentMs, uint SinceReceived
         }
 
         return new TcpCounters(
-            MemoryMarshal.Read<uint>(info[LastDataSentOffset..]),
-            MemoryMarshal.Read<uint>(info[LastDataReceivedOffset..]),
-            MemoryMarshal.Read<long>(info[BytesAcknowledgedOffset..]));
+            BitConverter.ToUInt32(info[LastDataSentOffset..]),
+            BitConverter.ToUInt32(info[LastDataReceivedOffset..]),
+            BitConverter.ToInt64(info[BytesAcknowledgedOffset..]));
     }
 }

@@ -59,7 +59,7 @@ public sealed class RemoteBenchTests
     }
 
     [Theory]
-    [InlineData("--peers", "nowhere", "ADDRESS:PORT")]
+    [InlineData("--peers", "nowhere", "expected a host and port")]
     [InlineData("--cores", "2-1", "--cores")]
     [InlineData("--cores", "x", "--cores")]
     [InlineData("--bind", "no-such-card", "lo")]

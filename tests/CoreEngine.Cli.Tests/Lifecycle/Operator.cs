@@ -415,9 +415,11 @@ internal sealed class Operator(Site site, Random random)
         site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
         site.Backup = file;
         await site.RestoreAsync(site.Wanted);
-
-        // Two replicas may both empty the cache, and the second then removes the first new entries too.
-        await site.ReachAsync(HealthStatus.Healthy);
-        site.Clients.ForgetCached();
+        if (Deployment.Parts.HasFlag(Parts.Farm))
+        {
+            // Two replicas may both empty the cache, and the second then removes the first new entries too.
+            await site.ReachAsync(HealthStatus.Healthy);
+            site.Clients.ForgetCached();
+        }
     }
 }

@@ -68,11 +68,15 @@ public sealed class CopiesTests
         site.Links.MachineOf(3).Partition = 1;
         await Task.WhenAll(FillAsync(site, 1), FillAsync(site, 3), Ambient.Delay(5000));
         site.Links.MachineOf(3).Partition = 0;
-        await UntilAsync(() => site.Running.All(id => EngineOf(site, id).Peers.All(static it => it.IsReachable)));
 
-        Health[] all = await Task.WhenAll(site.Running.Select(site.Deployment.CheckAsync));
-        Assert.Contains(all, static it => it.IsReady);
-        Assert.Contains(all, static it => !it.IsReady);
+        // One check that begins behind the exchange may wait until its end, so they run from before the links return.
+        await UntilAsync(async () =>
+        {
+            Health[] all = await Task.WhenAll(site.Running.Select(site.Deployment.CheckAsync));
+            Assert.Contains(all, static it => it.IsReady);
+            Assert.Contains(all, static it => it.Status != HealthStatus.Healthy);
+            return Array.Exists(all, static it => !it.IsReady);
+        });
         await ReplaceDiskAsync(site, 3);
     }
 

@@ -48,7 +48,7 @@ internal static class ClientLimits
     /// <summary>A batch, a cache's largest value and its tags fit.</summary>
     internal const int MessageBytesMax = 7 * MiB;
 
-    /// <summary>A replica that was paused must not run a call on which its client has long given up.</summary>
+    /// <summary>A replica that was paused must not run a call that its client abandoned long ago.</summary>
     internal static readonly TimeSpan CallAgeMax = TimeSpan.FromSeconds(10);
 
     /// <summary>A replica disconnects a client that stops sending, or reading, for this long.</summary>

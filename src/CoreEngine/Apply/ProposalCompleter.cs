@@ -149,7 +149,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         group.Shard.Counters.Superseded++;
         if (source.Retry is not null && (source.Stage != ProposalStage.InLog || source.Details.LastTerm != entry.Term))
         {
-            // That attempt was given up before, and the next one may take effect.
+            // That attempt was abandoned earlier, and the next one may take effect.
             return;
         }
 

@@ -85,11 +85,6 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <inheritdoc/>
     protected sealed override ulong StateHash => ApplicationHash ^ Backlog.Digest;
 
-    /// <inheritdoc/>
-    protected override string? UpgradeReason => _configured.HasShare
-        ? "OutboxLimits.MaxKeyPercent is set, and a member may still run CoreEngine 0.2.0, which does not know it."
-        : null;
-
     private EffectBacklog Backlog => base.State.Backlog;
 
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>

@@ -55,7 +55,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         machine.Rules = machine.Rules with { SignsSnapshots = group.Options.Protocol.CertifiesSnapshots };
         if (IsDisabled)
         {
-            Gate.SetReaders(CommandReaders.Any, isStrict: false);
             Gate.Open();
         }
 

@@ -161,8 +161,7 @@ internal sealed class ReleaseNegotiation(
             : ledger.SupportsSecrets(Members));
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
-            new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
-            ledger.IsStrict);
+            new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]));
     }
 
     private void TrackStarts(LedgerMember[] known)

@@ -40,8 +40,8 @@ internal abstract class CommandGate(int waitingMax)
     /// <summary>Why this release would misread the commands of a member, or null.</summary>
     internal string? Misreading { get; set; }
 
-    /// <summary>Sets what the members read, and whether they already read strictly.</summary>
-    internal abstract void SetReaders(CommandReaders readers, bool isStrict);
+    /// <summary>Sets what the members read.</summary>
+    internal abstract void SetReaders(CommandReaders readers);
 
     /// <summary>Whether this release can apply the bytes without pausing.</summary>
     internal abstract bool CanRead(ReadOnlySpan<byte> command);
@@ -123,15 +123,8 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 {
     private volatile ISerializer<T> _writer = StrictOf(lenient, CommandReaders.Any);
 
-    /// <summary>The members still read as 0.2.0, which loses parts that the strict serializer carries.</summary>
-    private volatile bool _checksLenient;
-    private volatile bool _isStrict;
-
     /// <summary>A member runs a release whose commands differ.</summary>
     private volatile bool _hasOtherReaders;
-
-    /// <summary>Why commands are refused while a member may run 0.2.0; null if that release reads them.</summary>
-    internal string? UpgradeReason { get; init; }
 
     /// <summary>Whether a full memory budget refuses a command.</summary>
     internal Predicate<T>? MayGrow { get; init; }
@@ -145,33 +138,15 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
         ? JsonContract.For(type, JsonUse.Command).Shape
         : Json.Shape.Parse(Shape);
 
-    internal override void SetReaders(CommandReaders readers, bool isStrict)
+    internal override void SetReaders(CommandReaders readers)
     {
-        (_writer, _checksLenient, _isStrict) = (StrictOf(lenient, readers), !isStrict && Shape.Length > 0, isStrict);
+        _writer = StrictOf(lenient, readers);
         _hasOtherReaders = Shape is not []
             && readers.Members.Any(member => member.Shape is not [] && !member.Shape.AsSpan().SequenceEqual(Shape));
     }
 
     /// <exception cref="CommandRefusedException">A member would not read the command whole.</exception>
-    internal void Serialize(T command, ArrayBufferWriter<byte> buffer)
-    {
-        if (UpgradeReason is not null && !_isStrict)
-        {
-            throw NotUpgraded(UpgradeReason);
-        }
-
-        _writer.Serialize(command, buffer);
-        if (_checksLenient && IsOpen && TryRead(lenient, buffer.WrittenSpan, out T read) is null)
-        {
-            var again = new ArrayBufferWriter<byte>();
-            _writer.Serialize(read, again);
-            if (!again.WrittenSpan.SequenceEqual(buffer.WrittenSpan))
-            {
-                throw NotUpgraded("The group still reads commands as CoreEngine 0.2.0 did, which loses a part of this "
-                    + $"{typeof(T).Name}, such as a property without a public setter.");
-            }
-        }
-    }
+    internal void Serialize(T command, ArrayBufferWriter<byte> buffer) => _writer.Serialize(command, buffer);
 
     internal override bool CanRead(ReadOnlySpan<byte> command) =>
         command.SequenceEqual(Invalid) || TryRead(Reader, command, out _) is null;
@@ -228,10 +203,6 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
         refusal = default;
         return fitted.WrittenSpan.SequenceEqual(bytes) ? bytes : fitted.WrittenSpan;
     }
-
-    private static CommandRefusedException NotUpgraded(string cause) => new(
-        new Refusal(RefusalCode.NotDeployed),
-        $"{cause} Retry once every member has been online with this build and without EngineOptions.FeatureLevel.");
 
     private static ISerializer<T> StrictOf(ISerializer<T> serializer, CommandReaders readers) =>
         (serializer as ICommandFormat<T>)?.Strict(readers) ?? serializer;

@@ -75,10 +75,6 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// never falls. Use <see cref="CommandContext.ApplicationVersion"/> to change what a command does.</remarks>
     protected virtual int ApplicationVersion => 0;
 
-    /// <summary>Set it if a replica that runs CoreEngine 0.2.0 could not read the commands, and say why. Proposals are
-    /// then refused with this text and <c>NotDeployed</c> until no member can be one. Read once.</summary>
-    protected virtual string? UpgradeReason => null;
-
     /// <summary>Whether this instance has been opened in a group, after which only the engine may change it.</summary>
     protected bool WasOpenedInGroup => _warn is not null;
 
@@ -105,7 +101,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         RecordInitialState();
         (_warn, _skips, Rules, Current) = (warn, skips, default, null);
-        return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason, MayGrow = MayGrow };
+        return Gate = new(CommandSerializer, Warn, waitingMax) { MayGrow = MayGrow };
     }
 
     void IReleasedMachine.SeedRandom(ulong groupId) => _groupId = groupId;

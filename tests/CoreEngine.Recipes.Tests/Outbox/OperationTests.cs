@@ -143,20 +143,6 @@ public class OperationTests
         await cluster.SendAsync("a5");
     }
 
-    [SimulatedFact]
-    public async Task A_share_is_refused_while_a_member_may_run_the_old_release()
-    {
-        await using var cluster = new OutboxCluster(
-            await InMemoryCluster.StartAsync(1, options => options with { FeatureLevel = FeatureLevels.Newest }));
-        await cluster.OpenAsync(1, Shared);
-        CommandResult<int> result = default;
-        await UntilAsync(async () => (result = await cluster.Groups[1].ProposeAsync(new Mail("a", "a1"))).Receipt
-            is { Outcome: Outcome.Committed } or { Refusal.Code: RefusalCode.NotDeployed });
-
-        Assert.Equal(CommandStatus.Refused, result.Status);
-        Assert.Contains("MaxKeyPercent", result.Error, StringComparison.Ordinal);
-    }
-
     [Fact]
     public void A_share_travels_with_its_command_and_holds_in_a_raw_backlog_after_a_snapshot()
     {

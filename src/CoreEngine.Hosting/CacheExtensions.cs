@@ -10,8 +10,8 @@ using Microsoft.Extensions.Options;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Registers caches.</summary>
-public static class CacheExtensions
+// Registers caches.
+public static partial class CoreEngineExtensions
 {
     private const long SizeLimitMin = 64 * 1024;
 

@@ -50,7 +50,7 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
         if (problem is not null)
         {
             string detail = $"The {Header} header is invalid: {problem}. Retry with the empty token in this response.";
-            await HttpResultExtensions.TextError(detail, StatusCodes.Status400BadRequest).ExecuteAsync(http)
+            await CoreEngineExtensions.TextError(detail, StatusCodes.Status400BadRequest).ExecuteAsync(http)
                 .ConfigureAwait(false);
             return;
         }

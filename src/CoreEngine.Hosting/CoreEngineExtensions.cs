@@ -19,7 +19,7 @@ using Microsoft.Extensions.Logging;
 namespace CoreEngine.Hosting;
 
 /// <summary>Runs a replica as part of a .NET host.</summary>
-public static class CoreEngineExtensions
+public static partial class CoreEngineExtensions
 {
     /// <summary>Registers the <see cref="Engine"/>, its <see cref="EngineOptions"/> and two health checks. The engine
     /// opens before other hosted services start. It hands over leadership and closes after they have stopped.</summary>

@@ -10,8 +10,8 @@ using Microsoft.Extensions.Hosting;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Adds the dashboard to an application.</summary>
-public static class DashboardEndpointExtensions
+// Adds the dashboard to an application.
+public static partial class CoreEngineExtensions
 {
     /// <summary>Serves a read-only live page about the registered <see cref="Engine"/>.</summary>
     /// <param name="endpoints">The application or a route group.</param>

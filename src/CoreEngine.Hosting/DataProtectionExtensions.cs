@@ -10,8 +10,8 @@ using Microsoft.Extensions.Options;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Registers a key ring for ASP.NET Core Data Protection.</summary>
-public static class DataProtectionExtensions
+// Registers a key ring for ASP.NET Core Data Protection.
+public static partial class CoreEngineExtensions
 {
     private static readonly TimeSpan SnapshotAge = TimeSpan.FromSeconds(1);
 

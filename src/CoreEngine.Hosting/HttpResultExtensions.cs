@@ -13,11 +13,11 @@ using static Microsoft.AspNetCore.Http.StatusCodes;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Turns the engine's results into HTTP responses. Status 503 always means that a retry is safe.</summary>
-/// <remarks>Replies and values are written with the application's HTTP JSON options. Problems go through its
-/// <see cref="IProblemDetailsService"/>, if it has one. A rejection is a JSON string, unless the request prefers
-/// <c>application/problem+json</c>.</remarks>
-public static partial class HttpResultExtensions
+// Turns the engine's results into HTTP responses. Status 503 always means that a retry is safe.
+// Replies and values are written with the application's HTTP JSON options. Problems go through its
+// IProblemDetailsService, if it has one. A rejection is a JSON string, unless the request prefers
+// application/problem+json.
+public static partial class CoreEngineExtensions
 {
     private const string ProblemType = "application/problem+json";
 

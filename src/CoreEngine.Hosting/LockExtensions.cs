@@ -5,8 +5,8 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Registers distributed locks.</summary>
-public static class LockExtensions
+// Registers distributed locks.
+public static partial class CoreEngineExtensions
 {
     /// <summary>Adds a group of locks. Inject it as <see cref="LockProvider"/>, <see cref="IDistributedLockProvider"/>
     /// or <see cref="IDistributedSemaphoreProvider"/>, with its name as the service key if there are several.</summary>

@@ -15,9 +15,9 @@ using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Adds groups whose effects are delivered while the host runs.</summary>
+// Adds groups whose effects are delivered while the host runs.
 [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
-public static class OutboxExtensions
+public static partial class CoreEngineExtensions
 {
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
 

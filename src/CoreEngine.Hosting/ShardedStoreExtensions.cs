@@ -12,8 +12,8 @@ using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Registers a sharded key-value store.</summary>
-public static class ShardedStoreExtensions
+// Registers a sharded key-value store.
+public static partial class CoreEngineExtensions
 {
     /// <summary>Adds a store that opens with the host and closes before the engine. Inject it as
     /// <see cref="ShardedStore"/>, with its name as the service key if there are several.</summary>

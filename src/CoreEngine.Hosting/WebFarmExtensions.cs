@@ -12,8 +12,8 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Registers a SignalR backplane and rate limits that span all instances.</summary>
-public static class WebFarmExtensions
+// Registers a SignalR backplane and rate limits that span all instances.
+public static partial class CoreEngineExtensions
 {
     internal const string RateLimitGroup = "rate-limits";
 

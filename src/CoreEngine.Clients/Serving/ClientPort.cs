@@ -86,7 +86,7 @@ internal sealed class ClientPort(IServiceProvider services, CoreEngineBuilder bu
     private IServedService Serve(SharedService service)
     {
         string name = service.Name;
-        Group group = Get<Group>(service.Kind == ServiceKind.RateLimit ? WebFarmExtensions.RateLimitGroup : name);
+        Group group = Get<Group>(service.Kind == ServiceKind.RateLimit ? CoreEngineExtensions.RateLimitGroup : name);
         return service.Kind switch
         {
             ServiceKind.Cache => new ServedCache(group, Get<CacheClient>(name), Get<IBufferDistributedCache>(name)),

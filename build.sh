@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds, demonstrates, tests and measures CoreEngine.
-#   ./build.sh                  builds everything except the mutants, leaves the tool at out/coreengine
-#   ./build.sh demo [args]      builds the tool, then runs the demonstration
+#   ./build.sh                  builds everything except the mutants, leaves the tools at out/coreengine{,-lab}
+#   ./build.sh demo [args]      builds the tools, then runs the demonstration
 #   ./build.sh test             builds and runs the quick tests of every feature
 #   ./build.sh test --all       also runs the analyzers, every seed and the tests of category Slow, as CI does
 #   ./build.sh test --all --lint
@@ -172,8 +172,8 @@ api_docs() {
     local docfx=$root/out/tools/docfx-$version/docfx
     build_project src/CoreEngine.Yjs
     build_project src/CoreEngine.Clients
-    # Building the tool also builds the simulator, and collects the third-party libraries.
-    build_project src/CoreEngine.Cli
+    # Building the lab also builds the simulator, and collects the third-party libraries.
+    build_project src/CoreEngine.Lab
     [ -x "$docfx" ] || dotnet tool install docfx --version "$version" --tool-path "$(dirname "$docfx")" >&2 \
         || stop "docfx $version could not be installed; check that NuGet is reachable"
     rm -rf "$work" "$root/out/api-docs"
@@ -335,9 +335,9 @@ main() {
         api-docs) api_docs ;;
         platforms) platforms "$@" ;;
         demo)
-            build_project src/CoreEngine.Cli
+            build_project src/CoreEngine.Lab
             lay_out
-            exec "$root/out/coreengine" demo "$@"
+            exec "$root/out/coreengine-lab" demo "$@"
             ;;
         test)
             if [[ ${1:-} =~ ^(-h|--help)$ ]]; then
@@ -352,8 +352,8 @@ main() {
             build_with_mutants
             use_precompiled_tool CoreEngine.Cli.Tests CoreEngine.Nemesis
             # A simulator seed must give the same run in a Debug build.
-            configuration=Debug build_project src/CoreEngine.Cli
-            export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
+            configuration=Debug build_project src/CoreEngine.Lab
+            export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Lab/bin/Debug/$framework/CoreEngine.Lab.dll
             # The "postgres" and "upgrade" commands run the tests that need their set-up.
             local others='Category!=Postgres&Category!=MariaDB&Category!=Upgrade'
             run_all_tests --filter "Category=Long&$others&FullyQualifiedName!~Hosting.Tests.Monitoring" "$@"

@@ -39,7 +39,7 @@ record_mutants() {
 record_traces() {
     local seed
     for seed in $(seq 20); do
-        "$tool" simulate --seed "$seed" --trace --save "$out" | grep -v ' x real time' >"$out/seed-$seed.txt"
+        "$tool-lab" simulate --seed "$seed" --trace --save "$out" | grep -v ' x real time' >"$out/seed-$seed.txt"
     done
 }
 

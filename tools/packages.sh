@@ -1,27 +1,37 @@
 # shellcheck shell=bash
-# Lays out the tool and builds the NuGet packages. Sourced by build.sh.
+# Lays out the tools and builds the NuGet packages. Sourced by build.sh.
 : "${root:?}" "${configuration:?}" "${framework:?}"
 
-# Replaces the assemblies in a copy of the tool with ReadyToRun images. Only changed assemblies are compiled again.
+# Compiles the assemblies of the production tool to ReadyToRun images. Only changed assemblies are compiled again.
 precompile() {
-    local project=$root/tools/ReadyToRun
     say "precompiling out/coreengine, which takes about a minute"
-    rm -rf "$project/bin/images"
-    dotnet publish "$project" -c "$configuration" -o "$project/bin/images" --nologo -v q \
-        -p:UseSharedCompilation=false -nodeReuse:false >&2 \
-        && cp "$project"/bin/images/{CoreEngine*,System.CommandLine}.dll "$1"
+    rm -rf "$1"
+    dotnet publish "$root/tools/ReadyToRun" -c "$configuration" -o "$1" --nologo -v q \
+        -p:UseSharedCompilation=false -nodeReuse:false >&2
 }
 
-# Puts the tool into out/: a new folder takes the place of the old one, so that a replica that still runs keeps its files.
+# Puts both tools into out/. The lab has its own copy of the production tool, for the replicas that it starts.
 lay_out() {
-    local built=$root/src/CoreEngine.Cli/bin/$configuration/$framework out=$root/out
-    mkdir -p "$out"
-    rm -rf "$out/cli.new"
-    cp -R "$built" "$out/cli.new"
-    precompile "$out/cli.new" || say "build.sh: the tool could not be precompiled; it works, but starts more slowly"
-    rm -rf "$out/cli"
-    mv "$out/cli.new" "$out/cli"
-    cat >"$out/coreengine.new" <<'WRAPPER'
+    local images=$root/tools/ReadyToRun/bin/images
+    if ! precompile "$images"; then
+        say "build.sh: the tool could not be precompiled; it works, but starts more slowly"
+        images=
+    fi
+    lay_out_tool coreengine cli CoreEngine.Cli "$images"
+    lay_out_tool coreengine-lab lab CoreEngine.Lab "$images"
+}
+
+# Arguments: the command, its folder in out/, its project, and the folder of the images, if any. A new folder takes the
+# place of the old one, so that a replica that still runs keeps its files.
+lay_out_tool() {
+    local wrapper=$root/out/$1 folder=$root/out/$2
+    mkdir -p "$root/out"
+    rm -rf "$folder.new"
+    cp -R "$root/src/$3/bin/$configuration/$framework" "$folder.new"
+    [ -z "$4" ] || cp "$4"/{CoreEngine*,System.CommandLine}.dll "$folder.new"
+    rm -rf "$folder"
+    mv "$folder.new" "$folder"
+    sed "s|PROGRAM|$2/$3|" >"$wrapper.new" <<'WRAPPER'
 #!/bin/sh
 # Starts the tool; finds the runtime also where it was not installed system-wide.
 if [ "$1" = lock ]; then
@@ -40,10 +50,10 @@ if [ -z "$DOTNET_ROOT" ]; then
 fi
 # Keeps the JIT's background thread alive. The runtime aborts if it must restart that thread with no descriptor free.
 export DOTNET_TC_BackgroundWorkerTimeoutMs="${DOTNET_TC_BackgroundWorkerTimeoutMs:-FFFFFFFF}"
-exec "$here/cli/CoreEngine.Cli" "$@"
+exec "$here/PROGRAM" "$@"
 WRAPPER
-    chmod +x "$out/coreengine.new"
-    mv "$out/coreengine.new" "$out/coreengine"
+    chmod +x "$wrapper.new"
+    mv "$wrapper.new" "$wrapper"
 }
 
 # Builds the native library for another platform. Arguments: runtime identifier, compiler, its flags.
@@ -103,7 +113,7 @@ pack() {
     build_cross_libraries
     build_project src/CoreEngine.Yjs
     build_project src/CoreEngine.Clients
-    build_project src/CoreEngine.Cli
+    build_project src/CoreEngine.Lab
     lay_out
     version=$(package_version) || stop "the sources could not be read"
     rm -rf "$root/out/packages"

@@ -321,7 +321,7 @@ test_mutants() {
 prepare_guest() {
     want "the guest cannot run" qemu-system-x86_64:qemu-system-x86 busybox:busybox-static xz:xz-utils ip:iproute2 \
         redis-cli:redis-tools "$@"
-    build_project src/CoreEngine.Cli
+    build_project src/CoreEngine.Lab
     lay_out
     "$root/tests/guest/boot.sh"
 }

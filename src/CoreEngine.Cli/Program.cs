@@ -16,9 +16,16 @@ internal static class Program
 {
     internal static async Task<int> Main(string[] arguments)
     {
+        if (arguments is ["demo" or "client" or "check" or "bench" or "simulate" or "explore" or "replay-trace"
+            or "show", ..] || (arguments is ["run", ..] && arguments.Contains("--protocol-trace")))
+        {
+            await Console.Error.WriteLineAsync(
+                $"this is in the tool for demos and tests: use 'coreengine-lab {arguments[0]}', from the package "
+                + "CoreEngine.Lab");
+            return ExitCode.BadInput;
+        }
+
         // A RootCommand would take its name from the assembly.
-        // The tool's output is the same in every locale, also if the environment turns InvariantGlobalization off.
-        CultureInfo.DefaultThreadCurrentCulture = CultureInfo.InvariantCulture;
         var root = new Command("coreengine", "Runs and administers CoreEngine clusters, and its key-value server.")
         {
             new HelpOption(),
@@ -27,25 +34,24 @@ internal static class Program
             CertificatesCommand.Create(),
             KeysCommand.Create(),
             RunCommand.Create(),
-            DemoCommand.Create(),
-            Demo.Bank.BankServer.CreateCommand(),
-            ClientCommand.Create(),
-            BenchCommand.Create(),
             AdminTool.Create(),
             LockTool.Create(),
             BackupCommands.CreateBackup(),
             BackupCommands.CreateRestore(),
             FeedCommand.Create(),
-            CheckCommand.Create(),
             InspectCommand.Create(),
             VerifyCommand.Create(),
             RepairCommand.Create(),
             VerifyCertificateCommand.Create(),
-            SimulateCommand.Create(),
-            ExploreCommand.Create(),
-            ShowCommand.Create(),
-            ReplayTraceCommand.Create(),
         };
+        return await RunAsync(root, arguments);
+    }
+
+    /// <summary>Runs one of a tool's commands, and turns expected failures into a message and an exit code.</summary>
+    internal static async Task<int> RunAsync(Command root, string[] arguments)
+    {
+        // The tool's output is the same in every locale, also if the environment turns InvariantGlobalization off.
+        CultureInfo.DefaultThreadCurrentCulture = CultureInfo.InvariantCulture;
         ParseResult parsed = root.Parse(arguments);
         if (parsed.Errors.Count > 0)
         {
@@ -55,7 +61,7 @@ internal static class Program
             }
 
             await Console.Error.WriteLineAsync(
-                "see 'coreengine --help' or 'coreengine COMMAND --help' for usage");
+                $"see '{root.Name} --help' or '{root.Name} COMMAND --help' for usage");
             return ExitCode.BadInput;
         }
 

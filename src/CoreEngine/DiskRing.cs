@@ -25,9 +25,7 @@ internal static class DiskRingChoice
     {
         if (options.CounterStart != 0)
         {
-            options.Report(
-                LogEvent.TestMode,
-                $"test mode ({WrappingCounters.Variable}): 32-bit counters start at {options.CounterStart}");
+            options.Report(LogEvent.TestMode, $"test mode: 32-bit counters start at {options.CounterStart}");
         }
 
         if (Ambient.IsSimulated)

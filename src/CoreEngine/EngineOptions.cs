@@ -119,7 +119,7 @@ public sealed record EngineOptions
     internal MemoryNode? Memory { get; init; }
 
     /// <summary>The initial value of the 32-bit counters that wrap. Zero except in tests.</summary>
-    internal uint CounterStart { get; init; } = IO.Ring.WrappingCounters.DefaultStart;
+    internal uint CounterStart { get; init; }
 
     /// <summary>Why io_uring failed in the first attempt to open the engine; null during that attempt.</summary>
     internal string? UringFailure { get; init; }

@@ -6,7 +6,7 @@ using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Commands;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Simulation.Checkers;

@@ -3,7 +3,7 @@
 // pulling its cable; clients stand outside and reach every replica all the time.
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;

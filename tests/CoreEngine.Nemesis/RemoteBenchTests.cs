@@ -1,4 +1,4 @@
-// Goal: 'coreengine bench --peers' measures replicas that run on other machines. Method: each replica in a network
+// Goal: 'coreengine-lab bench --peers' measures replicas that run on other machines. Method: each replica in a network
 // namespace of its own, with an address that is no loopback address and links by TLS; the tool runs in one more.
 using System;
 using System.Globalization;

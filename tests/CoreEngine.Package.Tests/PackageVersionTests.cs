@@ -18,7 +18,7 @@ public sealed class PackageVersionTests : IDisposable
     public PackageVersionTests()
     {
         string readme = Path.Combine("tools", "package", "README.md");
-        Array.ForEach([Source, "native/ring.c", "src/CoreEngine.Cli/Bench/Row.cs", "global.json", readme], Change);
+        Array.ForEach([Source, "native/ring.c", "src/CoreEngine.Lab/Bench/Row.cs", "global.json", readme], Change);
         File.Copy(Path.Combine(SourceTree.Root, "Directory.Build.props"), Path.Combine(_root, "Directory.Build.props"));
     }
 
@@ -29,7 +29,7 @@ public sealed class PackageVersionTests : IDisposable
     [InlineData("src/CoreEngine/New File.cs")]
     [InlineData("src/CoreEngine.Hosting/Dashboard/page.js")]
     [InlineData("native/ring.c")]
-    [InlineData("src/CoreEngine.Cli/Bench/Row.cs")]
+    [InlineData("src/CoreEngine.Lab/Bench/Row.cs")]
     [InlineData("Directory.Packages.props")]
     [InlineData("tools/ReadyToRun/ReadyToRun.csproj")]
     [InlineData("src/CoreEngine.Cli/bin/Release/net10.0/runtimes/linux-arm64/native/libcoreengine_native.so")]

@@ -40,7 +40,8 @@ public sealed class CommitRunTests
             Path.Combine(AppContext.BaseDirectory, "report.txt"), $"simulation: {runs.Describe()}\n");
         Assert.True(
             totals.Failed is null,
-            $"{totals.Failed?.Failure}{Environment.NewLine}replay: coreengine simulate --seed {totals.Failed?.Seed} "
+            $"{totals.Failed?.Failure}{Environment.NewLine}"
+            + $"replay: coreengine-lab simulate --seed {totals.Failed?.Seed} "
             + $"--seconds {FaultSeconds} --trace");
         Assert.Empty(totals.Rare.Missing());
         Assert.InRange(totals.Seeds, SeedsMin, Seeds);

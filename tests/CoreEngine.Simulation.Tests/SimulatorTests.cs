@@ -28,7 +28,7 @@ public sealed class SimulatorTests
             totals.Add(result);
         }
 
-        // Every single one is asked of a suite: coreengine simulate --seeds 500 fails when one is missing.
+        // Every single one is asked of a suite: coreengine-lab simulate --seeds 500 fails when one is missing.
         Assert.True(totals.Rare.Missing().Count <= 12, string.Join(", ", totals.Rare.Missing()));
         Assert.True(totals.Acknowledged > (long)Seeds * 100, $"only {totals.Acknowledged} acknowledged");
         Assert.True(totals.Reads > (long)Seeds * 20, $"only {totals.Reads} reads granted");

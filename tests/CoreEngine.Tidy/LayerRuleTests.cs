@@ -33,7 +33,7 @@ public class LayerRuleTests
     [InlineData("CoreEngine.Model")]
     [InlineData("CoreEngine.Protocol", "CoreEngine.Model")]
     [InlineData("CoreEngine", "CoreEngine.Protocol", "CoreEngine.IO")]
-    [InlineData("CoreEngine.Cli", "CoreEngine", "CoreEngine.Simulation", "CoreEngine.Model")]
+    [InlineData("CoreEngine.Cli", "CoreEngine", "CoreEngine.Model")]
     public void Project_references_of_the_table_pass(string project, params string[] references) =>
         Assert.Empty(LayerRules.ProjectReferences(project, Xml(references), All));
 
@@ -43,6 +43,7 @@ public class LayerRuleTests
     [InlineData("CoreEngine.IO", "CoreEngine.Protocol")]
     [InlineData("CoreEngine", "CoreEngine.Simulation")]
     [InlineData("CoreEngine.Simulation", "CoreEngine.Cli")]
+    [InlineData("CoreEngine.Cli", "CoreEngine.Simulation")]
     public void Assembly_references_that_point_upward_or_sideways_are_flagged(string project, string reference)
     {
         Assert.Single(LayerRules.AssemblyReferences(project, ["System.Runtime", reference]));

@@ -12,7 +12,7 @@ namespace CoreEngine.Tidy;
 /// </summary>
 internal static class LayerRules
 {
-    /// <summary>What each project refers to directly. The tool stands above all and may refer to any.</summary>
+    /// <summary>What each project refers to directly. The tool may also refer to any below those.</summary>
     private static readonly Dictionary<string, string[]> Layers = new(StringComparer.Ordinal)
     {
         ["CoreEngine.Analyzers"] = [],
@@ -28,7 +28,8 @@ internal static class LayerRules
         ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
         ["CoreEngine.Clients"] = ["CoreEngine.Hosting"],
         ["CoreEngine.Yjs"] = ["CoreEngine.Hosting"],
-        ["CoreEngine.Cli"] = ["CoreEngine.Simulation.Tools", "CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
+        ["CoreEngine.Cli"] = ["CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
+        ["CoreEngine.Lab"] = ["CoreEngine.Cli", "CoreEngine.Simulation.Tools"],
     };
 
     private static readonly string[] PureNamespaces = ["System.IO", "System.Net", "System.Threading", "System.Linq"];

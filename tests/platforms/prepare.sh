@@ -50,8 +50,10 @@ case $platform in
         ;;
     windows)
         publish win-x64
-        dotnet publish "$root/src/CoreEngine.Cli" --nologo -v q --self-contained -o "$out/windows/tool" -r win-x64 \
-            --disable-build-servers -p:NuGetAudit=false -p:RunAnalyzers=false -p:BuildProjectReferences=false
+        for tool in Cli Lab; do
+            dotnet publish "$root/src/CoreEngine.$tool" --nologo -v q --self-contained -o "$out/windows/tool" -r win-x64 \
+                --disable-build-servers -p:NuGetAudit=false -p:RunAnalyzers=false -p:BuildProjectReferences=false
+        done
         ;;
     *)
         echo "unknown platform \"$platform\"; one of: aot readytorun trimmed single-file arm64 musl windows" >&2

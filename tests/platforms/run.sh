@@ -123,8 +123,8 @@ failed_flush() {
 # Arguments go to the tool's demonstration, which checks its own result.
 demo() {
     enter demo
-    timeout 300 wine "$out/windows/tool/CoreEngine.Cli.exe" demo "$@" >demo.log 2>&1 || fail "demo $*"
-    echo "$platform: coreengine demo $* passed"
+    timeout 300 wine "$out/windows/tool/CoreEngine.Lab.exe" demo "$@" >demo.log 2>&1 || fail "demo $*"
+    echo "$platform: coreengine-lab demo $* passed"
 }
 
 case $platform in

@@ -15,7 +15,7 @@ trap 'rm -rf "$work"' EXIT
 # The samples are compiled against the release's packages, as an application would be.
 sqlite=$(sed -n 's/.*"Microsoft.Data.Sqlite" Version="\([^"]*\)".*/\1/p' "$tree/Directory.Packages.props")
 mkdir "$work/src"
-cp "$here"/../CoreEngine.ReleasedData.Tests/Samples/*.cs "$here/../../src/CoreEngine.Cli/Cluster/FreePorts.cs" "$work/src"
+cp "$here"/../CoreEngine.ReleasedData.Tests/Samples/*.cs "$here/../../src/CoreEngine.Lab/Cluster/FreePorts.cs" "$work/src"
 cat >"$work/src/Samples.csproj" <<PROJECT
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>

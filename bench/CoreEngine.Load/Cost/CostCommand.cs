@@ -7,7 +7,7 @@ using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Load.Peers;
 using CoreEngine.Load.Regions;
 using CoreEngine.Load.Resp;

@@ -5,7 +5,7 @@ using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Load.Regions;
 

@@ -8,7 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Load.Resp;
 

@@ -9,8 +9,8 @@ using System.Security.Cryptography.X509Certificates;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Config;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Server;
-using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Transport.Tls;
 
 namespace CoreEngine.Cli.Admin;

@@ -8,8 +8,8 @@ using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Keys;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Server;
-using CoreEngine.Cli.Workload;
 using CoreEngine.Crypto;
 using CoreEngine.Diagnostics;
 

@@ -10,7 +10,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Diagnostics;
 
 namespace CoreEngine.Cli.Admin;

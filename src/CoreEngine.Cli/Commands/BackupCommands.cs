@@ -9,7 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Backup;
 using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Config;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Context;
 using CoreEngine.Model;
 

@@ -7,8 +7,8 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Server;
-using CoreEngine.Cli.Workload;
 using CoreEngine.Model;
 using Microsoft.Win32.SafeHandles;
 

@@ -7,6 +7,9 @@ namespace CoreEngine.Cli.Commands;
 /// <remarks>Standard output is queued too, because the runtime writes both streams under one lock.</remarks>
 internal sealed class ReplicaConsole : IDisposable
 {
+    /// <summary>Begins the line of standard output by which a replica reports that it serves clients.</summary>
+    internal const string ReadyWord = "ready:";
+
     private readonly HostLog _error = new(Console.Error.WriteLine);
     private readonly HostLog _output = new(Console.Out.WriteLine);
 

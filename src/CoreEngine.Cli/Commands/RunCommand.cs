@@ -4,16 +4,13 @@ using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
-using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
 using CoreEngine.IO.Pools;
 using CoreEngine.Shards;
-using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -24,6 +21,8 @@ internal static class RunCommand
 {
     internal const string GroupName = "kv";
 
+    private const string WithParent = "--stop-with-parent";
+
     private const string HangupNote = "SIGHUP changes nothing: certificates and passwords reload by themselves, other "
         + "settings need a restart, and SIGTERM stops the server";
 
@@ -33,18 +32,11 @@ internal static class RunCommand
             "--config", "The replica's configuration: JSON with comments, see the sample replica.json.");
         var replica = Syntax.Option<uint?>(
             "--replica", "With replicas and address in the file: this machine's ID. Default: from its host name.");
-        var trace = Syntax.Option<string?>(
-            "--protocol-trace", "Appends the protocol's steps to this file, for 'check --trace'. Slow: for tests.");
         var join = Syntax.Option<bool>(
             "--join", "Joins a running cluster: waits until 'coreengine admin add' adds this replica.");
-        var withParent = new Option<bool>("--stop-with-parent")
+        var withParent = new Option<bool>(WithParent)
         {
             Description = "Stops when standard input closes, so that the replica cannot outlive its parent.",
-            Hidden = true,
-        };
-        var equivocate = new Option<bool>("--equivocate")
-        {
-            Description = "Makes this HotStuff replica faulty, for the demo and tests.",
             Hidden = true,
         };
         var command = new Command(
@@ -52,48 +44,34 @@ internal static class RunCommand
             "Runs one replica of the key-value store and serves it over RESP. READLEVEL and SESSION control how a "
             + "connection reads and writes.")
         {
-            config, replica, trace, join, withParent, equivocate,
+            config, replica, join, withParent,
         };
-        command.SetAction((parsed, _) => RunAsync(
-            Load(parsed.GetRequiredValue(config), parsed.GetValue(replica), parsed.GetValue(withParent)),
-            parsed.GetValue(trace),
-            parsed.GetValue(join),
-            parsed.GetValue(withParent),
-            parsed.GetValue(equivocate)));
+        command.SetAction((parsed, _) => RunAsync(parsed, Load(parsed), static options => options));
         return command;
     }
 
     /// <summary>The servers of a demo inherit variables that were not meant for them.</summary>
-    private static ReplicaConfig Load(string path, uint? replica, bool withParent) => ReplicaConfigReader.Load(
-        path, replica: replica, variables: withParent ? null : Environment.GetEnvironmentVariables());
+    internal static ReplicaConfig Load(ParseResult parsed) => ReplicaConfigReader.Load(
+        parsed.GetRequiredValue<string>("--config"),
+        replica: parsed.GetValue<uint?>("--replica"),
+        variables: parsed.GetValue<bool>(WithParent) ? null : Environment.GetEnvironmentVariables());
 
-    private static async Task<int> RunAsync(
-        ReplicaConfig config, string? tracePath, bool joins, bool withParent, bool equivocates)
+    /// <summary>Runs the replica with the engine options that <paramref name="adjust"/> returns.</summary>
+    internal static async Task<int> RunAsync(
+        ParseResult parsed, ReplicaConfig config, Func<EngineOptions, EngineOptions> adjust)
     {
+        bool joins = parsed.GetValue<bool>("--join");
         Syntax.Check(!joins || config.Layout is null, $"--join: {LayoutSettings.Conflict}");
-        if (config.IsHotStuff && tracePath is not null)
-        {
-            throw new BadInputException("--protocol-trace: records only Raft; omit it for a HotStuff replica");
-        }
-
-        Syntax.Check(
-            tracePath is null || config is { Zone: null, InSyncTimeoutMs: null },
-            "--protocol-trace: cannot record membership changes; omit it with zone or inSyncTimeoutMs");
         ServedKeys? keys = config.Keys.Length == 0 ? null : new ServedKeys(config.Keys, config.Replica);
         using var stop = new StopSignal { Hangup = static () => { } };
-        if (withParent)
+        if (parsed.GetValue<bool>(WithParent))
         {
             ParentWatch.Start(stop.Stop);
         }
 
-        using ProcessTrace? trace = ProtocolTraceFile.Append(tracePath);
         using var console = new ReplicaConsole();
         stop.Hangup = () => console.Log(HangupNote);
-        EngineOptions options = config.ToEngineOptions(console.Log) with
-        {
-            Taps = equivocates ? Equivocate(config, keys) : trace?.Taps,
-            Join = config.Join || joins,
-        };
+        EngineOptions options = adjust(config.ToEngineOptions(console.Log) with { Join = config.Join || joins });
         try
         {
             if (await RunAsync(config, options, keys, console, stop.Token) is not { } fault)
@@ -111,11 +89,6 @@ internal static class RunCommand
             return ExitCode.Ok;
         }
     }
-
-    private static EngineTaps Equivocate(ReplicaConfig config, ServedKeys? keys) =>
-        config is { IsHotStuff: true, Cluster: { } cluster }
-            ? new(static core => core, transport => new EquivocatingTransport(transport, keys!.Keys, cluster))
-            : throw new BadInputException("--equivocate: needs a HotStuff configuration that sets \"cluster\"");
 
     /// <summary>Opens the replica, which may take long if peers are not up, and serves.</summary>
     private static async Task<string?> RunAsync(
@@ -175,7 +148,7 @@ internal static class RunCommand
         }
 
         console.Print(
-            $"{ServerProcess.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
+            $"{ReplicaConsole.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
             + $"replicas at {config.Listen}, "
             + $"acknowledges at {group.Durability}");
         return await ServeAsync(engine, group, console, stop);

@@ -4,8 +4,8 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Server;
-using CoreEngine.Cli.Workload;
 using CoreEngine.Recipes.Locks;
 
 namespace CoreEngine.Cli.Locking;

@@ -5,7 +5,7 @@ using System.Text;
 namespace CoreEngine.Simulation.Faults;
 
 /// <summary>
-/// A plan as text, one line per fault and operation, for display and for <c>coreengine simulate --plan</c>: a word that
+/// A plan as text, one line per fault and operation, for display and for <c>simulate --plan</c>: a word that
 /// says what the line is, then names and values. Times are virtual seconds since the start; +N after one is the step at
 /// that time. Lines that start with # are comments.
 /// </summary>

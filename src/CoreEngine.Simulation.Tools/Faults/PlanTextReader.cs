@@ -39,7 +39,7 @@ internal sealed class PlanTextReader
         int title = Array.FindIndex(lines, static line => line.Length > 0);
         if (title < 0 || string.Join(' ', Words(lines[title])) != PlanText.Title)
         {
-            reason = $"line 1 is not '{PlanText.Title}': give a file that 'coreengine simulate --shrink' wrote";
+            reason = $"line 1 is not '{PlanText.Title}': give a file that 'coreengine-lab simulate --shrink' wrote";
             return false;
         }
 

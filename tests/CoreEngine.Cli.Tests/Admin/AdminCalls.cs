@@ -8,7 +8,7 @@ using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Admin;

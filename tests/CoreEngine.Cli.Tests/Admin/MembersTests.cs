@@ -6,7 +6,7 @@ using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using Xunit;
 // Goal: the operator's commands for members and snapshots do what they say, on real processes: a replica that joins is
 // added and becomes a voter with all data, one is removed and knows it, and a senseless wish is refused with a reason.

@@ -6,7 +6,7 @@ using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Keys;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using Xunit;
 using static CoreEngine.Cli.Tests.Admin.AdminCalls;
 

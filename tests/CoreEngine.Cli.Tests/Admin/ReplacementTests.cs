@@ -12,7 +12,6 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Simulation.Checkers;

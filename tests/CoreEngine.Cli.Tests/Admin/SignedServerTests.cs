@@ -10,7 +10,7 @@ using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Keys;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Crypto;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;

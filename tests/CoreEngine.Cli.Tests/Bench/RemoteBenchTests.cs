@@ -1,4 +1,4 @@
-// Goal: 'coreengine bench --peers' measures replicas that run, tells what it saw, and what is wrong with its input.
+// Goal: 'coreengine-lab bench --peers' measures replicas that run, tells what it saw, and what is wrong with its input.
 // Method: the tool's own entry against a replica of this process on loopback, with short rows.
 using System;
 using System.IO;

@@ -21,7 +21,7 @@ public sealed class BadInputTests
     [InlineData("demo --regions --bank")]
     [InlineData("demo --bank --seconds 601")]
     public async Task Exits_with_the_code_for_bad_input(string line) =>
-        Assert.Equal(ExitCode.BadInput, await Program.Main(line.Split(' ')));
+        Assert.Equal(ExitCode.BadInput, await LabProgram.Main(line.Split(' ')));
 
     [Fact]
     public void A_plan_may_use_any_white_space_but_not_any_percentage()

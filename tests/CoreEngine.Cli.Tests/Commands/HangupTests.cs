@@ -4,8 +4,9 @@ using System.Net;
 using System.Threading.Channels;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Locking;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Commands;
@@ -29,7 +30,7 @@ public sealed class HangupTests
         using var server = ChildProcess.Spawn(
             ["env", "--default-signal=HUP", .. ToolProcess.Command(["run", "--config", files.Sub("replica.json")])],
             new() { OnOutput = line => lines.Writer.TryWrite(line), OnError = line => lines.Writer.TryWrite(line) });
-        await ExpectAsync(ServerProcess.ReadyWord);
+        await ExpectAsync(ReplicaConsole.ReadyWord);
 
         for (int i = 0; i < 2; i++)
         {

@@ -6,7 +6,8 @@ using Xunit;
 namespace CoreEngine.Cli.Tests.Commands;
 
 /// <summary>
-/// Goal: every word of <c>coreengine show</c> runs and ends well; a wrong one is told so. Method: the tool's own entry.
+/// Goal: every word of <c>coreengine-lab show</c> runs and ends well; a wrong one is told so.
+/// Method: the tool's own entry.
 /// </summary>
 [Collection(nameof(ConsoleOwners))]
 public sealed class ShowTests
@@ -35,7 +36,7 @@ public sealed class ShowTests
         (int code, _, string complaint) = await Run("show", "no-such-word");
         Assert.Equal(ExitCode.BadInput, code);
         Assert.Contains("no-such-word", complaint, StringComparison.Ordinal);
-        Assert.Contains("coreengine show", complaint, StringComparison.Ordinal);
+        Assert.Contains("coreengine-lab show", complaint, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -55,7 +56,7 @@ public sealed class ShowTests
         Console.SetError(complained);
         try
         {
-            int code = await Program.Main(arguments);
+            int code = await (LabProgram.IsNeededFor(arguments) ? LabProgram.Main(arguments) : Program.Main(arguments));
             return (code, said.ToString(), complained.ToString());
         }
         finally

@@ -30,7 +30,7 @@ public sealed class BankDemoTests
 
         string[] lines = demo.RequireSuccess().Split('\n');
         Assert.Equal(4, lines.Count(static line => line.StartsWith("PASS", StringComparison.Ordinal)));
-        Assert.Equal(ExitCode.Ok, await Program.Main(["check", history]));
+        Assert.Equal(ExitCode.Ok, await LabProgram.Main(["check", history]));
     }
 
     [Theory]
@@ -55,8 +55,8 @@ public sealed class BankDemoTests
 
         Assert.Equal(
             expected.Contains(Serializable) ? ExitCode.Fault : ExitCode.Ok,
-            await Program.Main(["check", directory.Sub("history.jsonl")]));
-        Assert.Equal(ExitCode.BadInput, await Program.Main(["check", directory.Sub("history.jsonl"), "--edn", "x"]));
+            await LabProgram.Main(["check", directory.Sub("history.jsonl")]));
+        Assert.Equal(ExitCode.BadInput, await LabProgram.Main(["check", directory.Sub("history.jsonl"), "--edn", "x"]));
     }
 
     private static BankReport Simulate(string defect, int earlier)

@@ -7,7 +7,7 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using Xunit;

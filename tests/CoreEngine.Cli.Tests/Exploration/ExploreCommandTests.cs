@@ -11,7 +11,7 @@ public static class ExploreCommandTests
     public static async Task Explore_SmallBounds_EndsWell()
     {
         string[] arguments = ["explore", "--terms", "1", "--timeouts", "1", "--entries", "1", "--crashes", "0"];
-        Assert.Equal(ExitCode.Ok, await Program.Main(arguments));
+        Assert.Equal(ExitCode.Ok, await LabProgram.Main(arguments));
     }
 
     [Theory]
@@ -22,6 +22,6 @@ public static class ExploreCommandTests
     [InlineData("--crashes", "many")]
     public static async Task Explore_BadBounds_AreRefused(string option, string value)
     {
-        Assert.Equal(ExitCode.BadInput, await Program.Main(["explore", option, value]));
+        Assert.Equal(ExitCode.BadInput, await LabProgram.Main(["explore", option, value]));
     }
 }

@@ -7,8 +7,8 @@ using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Tests.Admin;
-using CoreEngine.Cli.Workload;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;

@@ -6,9 +6,9 @@ using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.KeyValue;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Server;
 using CoreEngine.Cli.Sockets;
-using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Pools;
 using CoreEngine.Model;
 

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Server;

@@ -19,14 +19,14 @@ internal sealed class DebugBuildFactAttribute : FactAttribute
     {
         if (!File.Exists(Environment.GetEnvironmentVariable(Variable)))
         {
-            Skip = $"{Variable} names no CoreEngine.Cli.dll (./build.sh test-long builds one)";
+            Skip = $"{Variable} names no CoreEngine.Lab.dll (./build.sh test-long builds one)";
         }
     }
 }
 
 public sealed class DeterminismTests
 {
-    private static readonly string Tool = Path.Combine(AppContext.BaseDirectory, "CoreEngine.Cli.dll");
+    private static readonly string Tool = Path.Combine(AppContext.BaseDirectory, "CoreEngine.Lab.dll");
 
     private static readonly Dictionary<string, string>[] Settings =
     [

@@ -12,7 +12,7 @@ public sealed class ReleaseGateTests
     {
         using var directory = new ScratchDirectory();
         string notes = directory.Sub("gate.txt");
-        Assert.Equal(1, await Program.Main(["simulate", "--release-gate", "--hours", "0.01", "--notes", notes]));
+        Assert.Equal(1, await LabProgram.Main(["simulate", "--release-gate", "--hours", "0.01", "--notes", notes]));
 
         string[] lines = await File.ReadAllLinesAsync(notes);
         Assert.True(TotalsText.TryRead(lines[3..], out SimulationTotals totals, out string reason), reason);

@@ -40,6 +40,9 @@ internal sealed record ClusterShape
     /// <summary>Where a replica keeps its data; null is a directory of the scratch directory.</summary>
     internal Func<uint, string>? DataPlace { get; init; }
 
+    /// <summary>More options for the command that runs each replica.</summary>
+    internal string[] Flags { get; init; } = [];
+
     /// <summary>The replicas write protocol traces.</summary>
     internal bool IsTraced { get; init; }
 

@@ -7,7 +7,7 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Machine;
 
@@ -184,14 +184,14 @@ internal sealed class NemesisCluster : IDisposable
         IPEndPoint[] addresses = Shape.Network?.AddressOf(id) is IPAddress address
             ? [new(address, PeerPort), new(address, ClientPort)]
             : FreePorts.Addresses(2);
-        string[] trace = Shape.IsTraced ? ["--protocol-trace", TraceFile(scratch, id)] : [];
+        string[] flags = Shape.IsTraced ? [.. Shape.Flags, "--protocol-trace", TraceFile(scratch, id)] : Shape.Flags;
         return new ServerProcess(scratch.Path, id, addresses[1])
         {
             Listen = addresses[0],
             DataDirectory = Path.Combine(Shape.DataPlace?.Invoke(id) ?? scratch.Path, $"data-{id}"),
             Through = Launcher(id),
             Tool = Shape.Tool,
-            Flags = id == Shape.Equivocator ? [.. trace, "--equivocate"] : trace,
+            Flags = id == Shape.Equivocator ? [.. flags, "--equivocate"] : flags,
             Timeout = TimeSpan.FromSeconds(30),
         };
     }

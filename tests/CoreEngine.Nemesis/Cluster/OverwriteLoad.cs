@@ -6,7 +6,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Nemesis.Cluster;
 

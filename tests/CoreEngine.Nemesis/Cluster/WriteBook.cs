@@ -4,7 +4,7 @@ using System.Collections.Generic;
 using System.Diagnostics;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Nemesis.Cluster;
 

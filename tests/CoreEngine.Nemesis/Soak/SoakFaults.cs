@@ -7,7 +7,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;

@@ -55,7 +55,8 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         {
             Network = network,
             DataPlace = id => disks[id].Path,
-            Environment = id => ["COREENGINE_TEST_COUNTERS_NEAR_WRAP=1", LauncherSetting, .. clocks.Prepare(id)],
+            Flags = ["--counters-near-wrap"],
+            Environment = id => [LauncherSetting, .. clocks.Prepare(id)],
         });
         say((await stage.Cluster.ViewAsync(stage.Cluster.Replica(1))).Backends);
         var prng = new Prng(seed);

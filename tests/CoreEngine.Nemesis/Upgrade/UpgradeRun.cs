@@ -2,7 +2,7 @@ using System;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Cli.Resp;
 using CoreEngine.Nemesis.Cluster;
 
 namespace CoreEngine.Nemesis.Upgrade;

@@ -163,8 +163,8 @@ public class KeyRingTests
         Assert.Contains("limit of 32768 bytes", large.Message, StringComparison.Ordinal);
         Assert.Single(repository.Elements);
 
-        await Task.WhenAll(Enumerable.Range(2, KeyRingMachine.MaxElements - 1).Select(i => HostCluster.CommitAsync(
-            cluster.Group<KeyRingMachine>(), new KeyRingChange($"<n{i}/>", IsRemoval: false))));
+        await Task.WhenAll(Enumerable.Range(2, KeyRingMachine.MaxElements - 1).Select(i => UntilAsync(async () =>
+            (await cluster.Group<KeyRingMachine>().ChangeAsync($"<n{i}/>", false)).Status == CommandStatus.Applied)));
         Exception full = Assert.Throws<IOException>(() => repository.StoreElement(new XElement("note"), "more"));
         Assert.Contains("limit of 4096 keys", full.Message, StringComparison.Ordinal);
         Assert.Equal("ada", Unprotect(cluster[1], cookie));

@@ -108,11 +108,11 @@ internal sealed class RemoteKeys(Caller caller, string name) : IKeyStore
     /// <summary>A replica of 0.6.0 ignores the range, and returns the whole ring as an array.</summary>
     private static KeyRingPage PageOf(ReadOnlySpan<byte> json) => json is [(byte)'[', ..]
         ? new("", Count: 0, JsonSerializer.Deserialize(json, KeyRingJson.Default.ImmutableListString)!)
-        : JsonSerializer.Deserialize(json, KeyRingPageJson.Default.KeyRingPage)!;
+        : JsonSerializer.Deserialize(json, KeyRingJson.Default.KeyRingPage)!;
 
     private Call Query(int from)
     {
-        byte[] range = JsonSerializer.SerializeToUtf8Bytes(new(from), KeyRingPageJson.Default.KeyRingRange);
+        byte[] range = JsonSerializer.SerializeToUtf8Bytes(new(from), KeyRingJson.Default.KeyRingRange);
         var query = new QueryRequest { Method = KeyRingMethod.Elements, Arguments = Bytes.Share(range) };
         return new() { Service = _service, Query = query };
     }

@@ -11,7 +11,7 @@ using CoreEngine.Hosting.DataProtection;
 
 namespace CoreEngine.Clients.Serving;
 
-/// <summary>Gives the key ring a query and a command, so that it is served as a replicated class is.</summary>
+/// <summary>The key ring's calls for clients. Their names and JSON differ from those in its log.</summary>
 internal sealed class KeyRingMethod(bool isQuery) : INamedMethod
 {
     internal const string Elements = nameof(Elements);
@@ -34,12 +34,12 @@ internal sealed class KeyRingMethod(bool isQuery) : INamedMethod
 
     public Func<IStateMachine, byte[]> BindQuery(ReadOnlySpan<byte> arguments)
     {
-        int? from = JsonSerializer.Deserialize(arguments, KeyRingPageJson.Default.KeyRingRange)?.From;
-        return machine => Write(((KeyRingMachine)machine).State, from);
+        int? from = JsonSerializer.Deserialize(arguments, KeyRingJson.Default.KeyRingRange)?.From;
+        return machine => Write(((KeyRingMachine)machine).Elements, from);
     }
 
     private static byte[] Write(ImmutableList<string> ring, int? from) => from is { } index
-        ? JsonSerializer.SerializeToUtf8Bytes(KeyRingPage.Of(ring, index), KeyRingPageJson.Default.KeyRingPage)
+        ? JsonSerializer.SerializeToUtf8Bytes(KeyRingPage.Of(ring, index), KeyRingJson.Default.KeyRingPage)
         : JsonSerializer.SerializeToUtf8Bytes(ring, KeyRingJson.Default.ImmutableListString);
 
     /// <summary>One element that cannot be parsed would make every instance fail to load the ring.</summary>
@@ -58,7 +58,8 @@ internal sealed class KeyRingMethod(bool isQuery) : INamedMethod
 
     private static async ValueTask<CommandResult<byte[]>> ProposeAsync(Group group, KeyRingChange change)
     {
-        CommandResult<bool> result = await group.As<KeyRingMachine>().ProposeAsync(change).ConfigureAwait(false);
+        CommandResult<bool> result =
+            await group.As<KeyRingMachine>().ChangeAsync(change.Xml, change.IsRemoval).ConfigureAwait(false);
         return new(result.Receipt, result.Status, [], result.Error);
     }
 }

@@ -5,6 +5,7 @@ using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Serialization;
+using CoreEngine.Hosting.DataProtection;
 
 namespace CoreEngine.Clients.Serving;
 
@@ -44,6 +45,7 @@ internal sealed record KeyRingPage(string Version, int Count, ImmutableList<stri
     }
 }
 
+[JsonSerializable(typeof(KeyRingChange))]
 [JsonSerializable(typeof(KeyRingRange))]
 [JsonSerializable(typeof(KeyRingPage))]
-internal sealed partial class KeyRingPageJson : JsonSerializerContext;
+internal sealed partial class KeyRingJson : JsonSerializerContext;

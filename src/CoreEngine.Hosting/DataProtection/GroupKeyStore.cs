@@ -25,7 +25,7 @@ internal sealed class GroupKeyStore(IGroup<KeyRingMachine> group) : IKeyStore
     public string Name => group.Group.Name;
 
     /// <summary>The state is immutable, so it needs no query.</summary>
-    public ImmutableList<string> Elements => group.Machine.State;
+    public ImmutableList<string> Elements => group.Machine.Elements;
 
     public bool HasLoaded => _hasReplayed;
 
@@ -53,7 +53,8 @@ internal sealed class GroupKeyStore(IGroup<KeyRingMachine> group) : IKeyStore
         TimeProvider time = Ambient.Time;
         for (TimeSpan left = WriteTimeout; left > TimeSpan.Zero; left = WriteTimeout - time.GetElapsedTime(start))
         {
-            Task<CommandResult<bool>> proposal = BlockingCall.Start(change, it => group.ProposeAsync(it));
+            Task<CommandResult<bool>> proposal =
+                BlockingCall.Start(change, it => group.ChangeAsync(it.Xml, it.IsRemoval));
             if (!Ambient.Wait(proposal, left))
             {
                 break;

@@ -1,9 +1,6 @@
 /// <summary>Trusts no replica. It has only an address, the members' public keys and the group's identity.</summary>
 sealed class Client(HttpClient http, TrustedKeys keys, ClusterId cluster, uint group)
 {
-    private static readonly ISerializer<Deposit> Commands = Serializers.Json<Deposit>(BankJson.Default);
-    private static readonly ISerializer<long> Replies = Serializers.Json<long>(BankJson.Default);
-
     public async Task<string> DepositAsync(uint replica, int amount)
     {
         var deposit = new Deposit(Guid.NewGuid(), amount);
@@ -15,8 +12,10 @@ sealed class Client(HttpClient http, TrustedKeys keys, ClusterId cluster, uint g
 
         Answer answer = (await response.Content.ReadFromJsonAsync<Answer>())!;
         CommitProof proof = CommitProof.Parse(answer.Proof);
+        var method = Account.Methods.Deposit;
         return proof.TryVerifyTypedReply(
-            keys, cluster, group, deposit, Commands, answer.Balance, Replies, out _, out string? error)
+            keys, cluster, group, new(deposit.Id, amount), method.Arguments, answer.Balance, method.Result, out _,
+            out string? error)
             ? $"balance {answer.Balance}, verified"
             : $"balance {answer.Balance}, NOT TRUSTED: {error}";
     }

@@ -1,23 +1,28 @@
 using System.Collections.Immutable;
-using System.Text.Json.Serialization;
 
 sealed record Post(string Author, string Text);
 
 /// <summary>The 20 latest posts, newest first.</summary>
-sealed class Board() : StateMachine<ImmutableList<Post>, Post, bool>([], BoardJson.Default)
+/// <remarks>The empty stored names and the nullable parameters keep the data of version 0.6 readable. A new class needs
+/// neither.</remarks>
+[Replicated]
+sealed partial class Board
 {
-    protected override bool Apply(Post post, CommandContext context)
+    [StoredAs("")]
+    private ImmutableList<Post> _posts = [];
+
+    [Command, StoredAs("")]
+    public bool Add(string? author, string? text)
     {
-        if (post is not { Author.Length: >= 1 and <= 40, Text.Length: >= 1 and <= 200 })
+        if (author is not { Length: >= 1 and <= 40 } || text is not { Length: >= 1 and <= 200 })
         {
             throw new CommandRejectedException("A post needs an author of up to 40 characters, and text of up to 200.");
         }
 
-        State = [post, .. State.Take(19)];
+        _posts = [new(author, text), .. _posts.Take(19)];
         return true;
     }
-}
 
-[JsonSerializable(typeof(ImmutableList<Post>))]
-[JsonSerializable(typeof(bool))]
-sealed partial class BoardJson : JsonSerializerContext;
+    [Query]
+    public ImmutableList<Post> Posts() => _posts;
+}

@@ -23,7 +23,7 @@ static class Chat
             "summary",
             async token =>
             {
-                var posts = (await board.QueryAsync(machine => machine.State, default, token)).Value;
+                var posts = (await board.PostsAsync(Read.Linearizable, token)).Value;
                 return $"Latest post: {posts!.FirstOrDefault()?.Text ?? "none"} (at {DateTime.Now:HH:mm:ss.fff})";
             },
             tags: ["board"]));
@@ -37,7 +37,7 @@ static class Chat
 
     public static async Task<CommandResult<bool>> PostAsync(HttpContext http, Post post)
     {
-        var result = await http.RequestServices.GetRequiredService<IGroup<Board>>().ProposeAsync(post);
+        var result = await http.RequestServices.GetRequiredService<IGroup<Board>>().AddAsync(post.Author, post.Text);
         if (result.Status == CommandStatus.Applied)
         {
             await http.RequestServices.GetRequiredService<HybridCache>().RemoveByTagAsync("board");

@@ -12,8 +12,8 @@ namespace CoreEngine.Allocation.Tests;
 
 public sealed class TypedAllocationTests
 {
-    /// <summary>The caller's record, and a copy with its strings for the proposer's check and each replica.</summary>
-    private const int Commands = 40 + (4 * (40 + 40 + 424));
+    /// <summary>A copy of the two strings for the proposer's check and each replica.</summary>
+    private const int Commands = 4 * (40 + 424);
 
     /// <summary>Each replica keeps the key and the reply.</summary>
     private const int Key = 3 * 82;

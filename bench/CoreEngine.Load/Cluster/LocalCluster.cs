@@ -42,9 +42,6 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>Changes the group's options.</summary>
     internal Func<GroupOptions, GroupOptions> Configure { get; init; } = static options => options;
 
-    /// <summary>Keeps the engines at a feature level.</summary>
-    internal int? FeatureLevel { get; init; }
-
     /// <summary>Formats replicas on loopback, and returns their options, which are otherwise the defaults.</summary>
     internal static EngineOptions[] Format(string home, int replicas = Replicas)
     {
@@ -93,7 +90,6 @@ internal sealed class LocalCluster : IAsyncDisposable
             Engine.Format(home, cluster, replica);
             var settings = new ReplicaSettings(replica, home, ports, 4 * 1024 * 1024);
             EngineOptions options = settings.ToOptions(log: null);
-            options = FeatureLevel is { } level ? options with { FeatureLevel = level } : options;
             _engines.Add(await Engine.OpenAsync(options));
             _groups.Add(await _engines[^1].OpenGroupAsync(
                 ReplicaSettings.Group, newMachine(), Configure(settings.ToGroupOptions())));

@@ -5,7 +5,6 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Text;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Hosting;
 using CoreEngine.Model;
@@ -19,7 +18,7 @@ using Microsoft.Extensions.Logging;
 namespace CoreEngine.Load.Features;
 
 /// <summary>One hosted process of <see cref="GrowthRows"/>. It answers each line of its input with a number.</summary>
-internal sealed partial class GrowthReplica(IServiceProvider services)
+internal sealed class GrowthReplica(IServiceProvider services)
 {
     internal const string Name = "growth-replica";
     internal const int RowBytes = 1000;
@@ -110,11 +109,11 @@ internal sealed partial class GrowthReplica(IServiceProvider services)
     private async Task PutAsync(int[] items)
     {
         Note[] notes = Array.ConvertAll(items, static id => new Note(id, TextOf(id, RowBytes)));
-        CommandResult<int> result = await Table.ProposeAsync(notes);
+        CommandResult<int> result = await Table.PutAsync(notes);
         for (int retry = 0; retry < 20 && result.Status != CommandStatus.Applied; retry++)
         {
             await Task.Delay(500);
-            result = await Table.ProposeAsync(notes);
+            result = await Table.PutAsync(notes);
         }
 
         Require(result.Status == CommandStatus.Applied, result);
@@ -156,20 +155,18 @@ internal sealed partial class GrowthReplica(IServiceProvider services)
             await Task.Delay(500);
         }
     }
+}
 
-    private sealed record Note(int Id, string Text);
+internal sealed record Note(int Id, string Text);
 
-    [SuppressMessage("Performance", "CA1812", Justification = "the container creates it")]
-    private sealed class Notes(EngineOptions options) : SqliteStateMachine<Note[], int>(
-        () => new SqliteConnection($"Data Source={options.Directory}/notes.db"), NoteJson.Default)
-    {
-        protected override string Schema => "CREATE TABLE notes (id INTEGER PRIMARY KEY, note TEXT)";
+[Replicated]
+[SuppressMessage("Performance", "CA1812", Justification = "the container creates it")]
+internal sealed partial class Notes(EngineOptions options)
+    : ReplicatedDatabase(() => new SqliteConnection($"Data Source={options.Directory}/notes.db"))
+{
+    protected override string Schema => "CREATE TABLE notes (id INTEGER PRIMARY KEY, note TEXT)";
 
-        protected override int Apply(Note[] command, CommandContext context) =>
-            command.Sum(note => Execute("REPLACE INTO notes VALUES ($1, $2)", note.Id, note.Text));
-    }
-
-    [JsonSerializable(typeof(Note[]))]
-    [JsonSerializable(typeof(int))]
-    private sealed partial class NoteJson : JsonSerializerContext;
+    [Command]
+    public int Put(Note[] notes) =>
+        notes.Sum(note => Execute("REPLACE INTO notes VALUES ($1, $2)", note.Id, note.Text));
 }

@@ -4,7 +4,6 @@ using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Text;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
@@ -39,7 +38,7 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
         // Waits for the first election, as a readiness probe does.
         foreach (IGroup<Stock> group in _groups)
         {
-            var read = (await group.QueryAsync(static stock => stock.State.Count, default, cancellationToken)).Point;
+            var read = (await group.CountAsync(Read.Linearizable, cancellationToken)).Point;
             _firstFailure ??= read.IsGranted ? null : read.Refusal.Statement;
         }
 
@@ -78,7 +77,7 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
     {
         var key = IdempotencyKey.Of(Encoding.UTF8.GetBytes($"change-{number}"), Retention);
         CommandResult<long> result =
-            await _groups[number % _groups.Length].ProposeAsync(new StockChange($"item-{number % Items}", 1), key);
+            await _groups[number % _groups.Length].ChangeAsync($"item-{number % Items}", 1, key);
         TimeSpan latency = clock.Elapsed - scheduled;
         lock (_lock)
         {
@@ -106,14 +105,14 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
     }
 }
 
-internal sealed record StockChange(string Item, int Amount);
-
-internal sealed class Stock() : StateMachine<Dictionary<string, long>, StockChange, long>([], StockJson.Default)
+[Replicated]
+internal sealed partial class Stock
 {
-    protected override long Apply(StockChange command, CommandContext context) =>
-        State[command.Item] = State.GetValueOrDefault(command.Item) + command.Amount;
-}
+    private readonly Dictionary<string, long> _items = [];
 
-[JsonSerializable(typeof(StockChange))]
-[JsonSerializable(typeof(Dictionary<string, long>))]
-internal sealed partial class StockJson : JsonSerializerContext;
+    [Query]
+    public int Count() => _items.Count;
+
+    [Command]
+    public long Change(string item, int amount) => _items[item] = _items.GetValueOrDefault(item) + amount;
+}

@@ -4,7 +4,6 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Http;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
@@ -91,7 +90,7 @@ internal static class OutboxRows
         for (int emitted = 0; emitted < Effects; emitted += EffectsPerCommand)
         {
             CommandResult<long> result =
-                await cluster.Leader.As<Emitter>().ProposeAsync(new int[] { EffectsPerCommand, keys }, stop);
+                await cluster.Leader.As<Emitter>().FillAsync(EffectsPerCommand, keys, stop);
             _ = result.Status == CommandStatus.Applied ? 0 : throw new IOException($"a command failed: {result.Error}");
         }
 
@@ -110,22 +109,21 @@ internal static class OutboxRows
     }
 }
 
-/// <summary>A command is a number of effects, and the number of keys to spread them over.</summary>
-internal sealed class Emitter() : OutboxStateMachine<long, int[], long>(0, EmitterJson.Default)
+[Replicated]
+internal sealed partial class Emitter : ReplicatedOutbox
 {
-    internal static readonly byte[] Payload = new byte[256];
+    private long _emitted;
 
-    protected override long Apply(int[] command, CommandContext context)
+    internal static byte[] Payload { get; } = new byte[256];
+
+    [Command]
+    public long Fill(int effects, int keys)
     {
-        for (int i = 0; i < command[0]; i++)
+        for (int i = 0; i < effects; i++)
         {
-            Emit($"customer-{State++ % command[1]}", Payload);
+            Emit($"customer-{_emitted++ % keys}", Payload);
         }
 
-        return State;
+        return _emitted;
     }
 }
-
-[JsonSerializable(typeof(int[]))]
-[JsonSerializable(typeof(long))]
-internal sealed partial class EmitterJson : JsonSerializerContext;

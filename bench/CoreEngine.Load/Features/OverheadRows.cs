@@ -13,14 +13,12 @@ namespace CoreEngine.Load.Features;
 
 /// <summary>Compares optional layers with the plain span API, on three replicas in this process.</summary>
 /// <remarks>Variants take turns in short rounds, and the result is the median of the rounds' ratios, which cancels the
-/// machine's drift. The first three add a 16-byte command to a sum and reply with 8 bytes. The
-/// last two are <see cref="JsonOrders"/>.</remarks>
+/// machine's drift. Each adds a 16-byte command to a sum and replies with 8 bytes.</remarks>
 internal static class OverheadRows
 {
     private const int WarmUpRounds = 10;
     private const double RoundSeconds = 0.2;
     private const string Spans = "span API";
-    private const string PlainJson = "typed JSON, no checks";
 
     internal static async Task RunAsync(FeatureRun run)
     {
@@ -28,10 +26,6 @@ internal static class OverheadRows
         await using var typed = new LocalCluster();
         await spans.OpenAsync(static () => new SpanSum());
         await typed.OpenAsync(static () => new TypedSum());
-        await using var plainJson = new LocalCluster { FeatureLevel = Model.FeatureLevels.Newest };
-        await using var typedJson = new LocalCluster();
-        await plainJson.OpenAsync(JsonOrders.Unchecked);
-        await typedJson.OpenAsync(static () => new JsonOrders());
         (long metrics, long traced) = (0, 0);
         int rounds = int.Max(1, (int)(run.Seconds / RoundSeconds));
         var runner = new Runner<Throughput>(rounds) { WarmUpRounds = WarmUpRounds };
@@ -42,14 +36,11 @@ internal static class OverheadRows
             using var scope = new OpenTelemetryScope(count => metrics += count, count => traced += count);
             return await MeasureAsync(stop => CallAsync(spans.Leader, stop));
         });
-        runner.Add(PlainJson, () => MeasureAsync(stop => JsonOrders.CallAsync(plainJson.Leader, stop)));
-        runner.Add("typed JSON, all checks", () => MeasureAsync(stop => JsonOrders.CallAsync(typedJson.Leader, stop)));
         await runner.RunAsync(run.Stop);
         foreach (string name in runner.Names)
         {
-            string baseline = name.Contains("JSON", StringComparison.Ordinal) ? PlainJson : Spans;
             run.Print($"  {name,-24} {runner.Of(name, static one => one.Rate).Median,12:N0}/s  "
-                + $"ratio {runner.Ratio(name, baseline, static one => one.Rate).WithQuartiles}");
+                + $"ratio {runner.Ratio(name, Spans, static one => one.Rate).WithQuartiles}");
         }
 
         run.Print($"  OpenTelemetry exported {metrics:N0} metrics and {traced:N0} spans");

@@ -7,14 +7,13 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 
 namespace CoreEngine.Load.Features;
 
 /// <summary>One process of <see cref="PauseRows"/>. It replies to each line of its input with one line.</summary>
-internal static partial class PauseReplica
+internal static class PauseReplica
 {
     internal const string Name = "pause-replica";
     internal const int Callers = 4;
@@ -31,9 +30,7 @@ internal static partial class PauseReplica
     private static async Task RunAsync(string[] words)
     {
         uint replica = uint.Parse(words[0], CultureInfo.InvariantCulture);
-        var entries = Enumerable.Range(0, int.Parse(words[3], CultureInfo.InvariantCulture))
-            .Select(static number => KeyValuePair.Create($"item-{number}", (long)number));
-        IStateMachine machine = words[2] == "immutable" ? new Immutable(entries) : new Mutable(entries);
+        IStateMachine machine = words[2] == "immutable" ? new ImmutableCounts() : new MutableCounts();
         Peer[] all = [.. words[4..].Select(static (at, index) => new Peer((uint)index + 1, IPEndPoint.Parse(at)))];
         await using Engine engine = await Engine.OpenAsync(new EngineOptions
         {
@@ -46,7 +43,25 @@ internal static partial class PauseReplica
         // A comparison of states would serialize them in rounds that are meant to have no snapshot.
         Group group = await engine.OpenGroupAsync("pause", machine, new GroupOptions { DigestEvery = 0 });
         _ = await group.WaitForLeaderAsync();
+        await FillAsync(group, int.Parse(words[3], CultureInfo.InvariantCulture));
         await ServeAsync(group);
+    }
+
+    /// <summary>Every replica proposes it, so that each has the entries when it returns.</summary>
+    private static async Task FillAsync(Group group, int entries)
+    {
+        for (int attempt = 0; ; attempt++)
+        {
+            CommandResult<int> result = await (group.Runtime.Machine is MutableCounts
+                ? group.As<MutableCounts>().FillAsync(entries)
+                : group.As<ImmutableCounts>().FillAsync(entries));
+            if (result.Status == CommandStatus.Applied)
+            {
+                return;
+            }
+
+            await (attempt < 20 ? Task.Delay(500) : throw new IOException($"{result.Status}: {result.Error}"));
+        }
     }
 
     private static async Task ServeAsync(Group group)
@@ -74,17 +89,16 @@ internal static partial class PauseReplica
     /// <returns>The longest write, in milliseconds.</returns>
     private static async Task<double> CallAsync(Group group, CancellationToken stop)
     {
-        IGroup<TypedStateMachine<string, long>> typed = View(group);
         double longest = 0;
         while (!stop.IsCancellationRequested)
         {
             long start = Stopwatch.GetTimestamp();
             string key = $"item-{Random.Shared.Next(1000)}";
-            CommandResult<long> result = await typed.ProposeAsync(key, CancellationToken.None);
+            CommandResult<long> result = await IncrementAsync(group, key);
             if (result.Status == CommandStatus.Unknown)
             {
                 // A long pause at the leader causes an election. The retry counts as part of the write.
-                result = await typed.ProposeAsync(key, CancellationToken.None);
+                result = await IncrementAsync(group, key);
             }
 
             if (result.Status != CommandStatus.Applied)
@@ -98,27 +112,36 @@ internal static partial class PauseReplica
         return longest;
     }
 
-    private static IGroup<TypedStateMachine<string, long>> View(Group group) =>
-        group.Runtime.Machine is Mutable ? group.As<Mutable>() : group.As<Immutable>();
+    private static ValueTask<CommandResult<long>> IncrementAsync(Group group, string key) =>
+        group.Runtime.Machine is MutableCounts
+            ? group.As<MutableCounts>().IncrementAsync(key)
+            : group.As<ImmutableCounts>().IncrementAsync(key);
 
-    private sealed class Mutable : StateMachine<Dictionary<string, long>, string, long>
-    {
-        internal Mutable(IEnumerable<KeyValuePair<string, long>> entries)
-            : base([], PauseJson.Default) => State = new(entries);
+    internal static IEnumerable<KeyValuePair<string, long>> Entries(int count) =>
+        Enumerable.Range(0, count).Select(static number => KeyValuePair.Create($"item-{number}", (long)number));
+}
 
-        protected override long Apply(string command, CommandContext context) => ++State[command];
-    }
+[Replicated]
+internal sealed partial class MutableCounts
+{
+    private Dictionary<string, long> _counts = [];
 
-    private sealed class Immutable : StateMachine<ImmutableDictionary<string, long>, string, long>
-    {
-        internal Immutable(IEnumerable<KeyValuePair<string, long>> entries)
-            : base([], PauseJson.Default) => State = ImmutableDictionary.CreateRange(entries);
+    [Command]
+    public int Fill(int entries) => (_counts = _counts.Count > 0 ? _counts : new(PauseReplica.Entries(entries))).Count;
 
-        protected override long Apply(string command, CommandContext context) =>
-            (State = State.SetItem(command, State[command] + 1))[command];
-    }
+    [Command]
+    public long Increment(string key) => ++_counts[key];
+}
 
-    [JsonSerializable(typeof(Dictionary<string, long>))]
-    [JsonSerializable(typeof(ImmutableDictionary<string, long>))]
-    private sealed partial class PauseJson : JsonSerializerContext;
+[Replicated]
+internal sealed partial class ImmutableCounts
+{
+    private ImmutableDictionary<string, long> _counts = [];
+
+    [Command]
+    public int Fill(int entries) =>
+        (_counts = _counts.IsEmpty ? _counts.AddRange(PauseReplica.Entries(entries)) : _counts).Count;
+
+    [Command]
+    public long Increment(string key) => (_counts = _counts.SetItem(key, _counts[key] + 1))[key];
 }

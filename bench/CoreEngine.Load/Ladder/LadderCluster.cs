@@ -14,14 +14,12 @@ namespace CoreEngine.Load.Ladder;
 internal sealed class LadderCluster(string home, int callers, CancellationToken stop) : IAsyncDisposable
 {
     internal const string Raw = "raw";
-    internal const string Derived = "derived";
-    internal const string Generated = "generated";
     internal const string GeneratedValues = "generated-values";
 
     private const long StockMax = 1_000_000;
 
     internal static readonly string[] Rows =
-        [Raw, "typed", "typed-keyed", Derived, Generated, GeneratedValues, "sqlite-keyed", "store-put", "store-get"];
+        [Raw, "typed", "typed-keyed", "generated", GeneratedValues, "sqlite-keyed", "store-put", "store-get"];
 
     private static readonly byte[] Payload = new byte[256];
 
@@ -58,15 +56,14 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
         await (row switch
         {
             Raw => OpenRawAsync(),
-            "typed" => OpenTypedAsync(static _ => new Stock(), isKeyed: false),
-            "typed-keyed" => OpenTypedAsync(static _ => new Stock(), isKeyed: true),
-            Derived => OpenStockAsync<DerivedStock>(
-                static stock => stock.ProposeAsync(new Restock(Change.NextItem(), 1, StockMax))),
-            Generated => OpenStockAsync<GeneratedStock>(
-                static stock => stock.RestockAsync(Change.NextItem(), 1, StockMax)),
-            GeneratedValues => OpenStockAsync<GeneratedStock>(
+            "typed" => OpenStockAsync(static stock => stock.AddAsync(Change.NextItem(), 1, Change.Text)),
+            "typed-keyed" =>
+                OpenStockAsync(static stock => stock.AddAsync(Change.NextItem(), 1, Change.Text, NewKey())),
+            "generated" => OpenStockAsync(static stock => stock.RestockAsync(Change.NextItem(), 1, StockMax)),
+            GeneratedValues => OpenStockAsync(
                 static stock => stock.RefillAsync(Random.Shared.Next(Change.Items.Length), 1, StockMax)),
-            "sqlite-keyed" => OpenTypedAsync(CreateTable, isKeyed: true),
+            "sqlite-keyed" => OpenTypedAsync(
+                CreateTable, static table => table.AddAsync(Change.NextItem(), 1, Change.Text, NewKey())),
             "store-put" or "store-get" => OpenStoreAsync(reads: row == "store-get"),
             _ => throw new ArgumentException($"There is no row '{row}'.", nameof(row)),
         });
@@ -117,21 +114,14 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
         Use(at => groups[at].ProposeAsync(Payload), static receipt => receipt.Outcome == Outcome.Committed);
     }
 
-    private async Task OpenTypedAsync<TMachine>(Func<int, TMachine> create, bool isKeyed)
-        where TMachine : TypedStateMachine<Change, long>, IStateMachine
-    {
-        IGroup<TypedStateMachine<Change, long>>[] groups =
-            [.. (await OpenGroupsAsync(create)).Select(static group => group.As<TMachine>())];
-        Use(
-            at => isKeyed ? groups[at].ProposeAsync(Change.Next(), NewKey()) : groups[at].ProposeAsync(Change.Next()),
-            static result => result is { Status: CommandStatus.Applied, Reply: > 0 });
-    }
+    private Task OpenStockAsync(Func<IGroup<GeneratedStock>, ValueTask<CommandResult<long>>> call) =>
+        OpenTypedAsync(static _ => new GeneratedStock(), call);
 
-    private async Task OpenStockAsync<TMachine>(Func<IGroup<TMachine>, ValueTask<CommandResult<long>>> call)
-        where TMachine : class, IStateMachine, new()
+    private async Task OpenTypedAsync<TMachine>(
+        Func<int, TMachine> create, Func<IGroup<TMachine>, ValueTask<CommandResult<long>>> call)
+        where TMachine : class, IStateMachine
     {
-        IGroup<TMachine>[] groups =
-            [.. (await OpenGroupsAsync(static _ => new TMachine())).Select(static group => group.As<TMachine>())];
+        IGroup<TMachine>[] groups = [.. (await OpenGroupsAsync(create)).Select(static group => group.As<TMachine>())];
         Use(at => call(groups[at]), static result => result is { Status: CommandStatus.Applied, Reply: > 0 });
     }
 

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Linq;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using Microsoft.Data.Sqlite;
@@ -10,9 +9,9 @@ using Microsoft.Data.Sqlite;
 namespace CoreEngine.Load.Ladder;
 
 /// <summary>A command of about 256 bytes of JSON, for one of 10,000 items.</summary>
-internal sealed record Change(string Item, int Amount, string Note)
+internal readonly record struct Change(string Item, int Amount, string Note)
 {
-    private static readonly string Text = new('x', 200);
+    internal static string Text { get; } = new('x', 200);
 
     internal static string[] Items { get; } = [.. Enumerable.Range(0, 10_000).Select(static i => $"item-{i}")];
 
@@ -51,31 +50,14 @@ internal sealed class EntryCounter : IStateMachine
     }
 }
 
-internal sealed class Stock() : StateMachine<Dictionary<string, long>, Change, long>([], LadderJson.Default)
-{
-    protected override long Apply(Change command, CommandContext context) =>
-        State[command.Item] = State.GetValueOrDefault(command.Item) + command.Amount;
-}
-
-[JsonDerivedType(typeof(Restock), nameof(Restock))]
-internal abstract record StockCommand;
-
-internal sealed record Restock(string Item, int Amount, long Limit) : StockCommand;
-
-/// <summary>Stores the same bytes for a command as <see cref="GeneratedStock.Restock"/>.</summary>
-internal sealed class DerivedStock()
-    : StateMachine<Dictionary<string, long>, StockCommand, long>([], LadderJson.Default)
-{
-    protected override long Apply(StockCommand command, CommandContext context) => command is Restock it
-        ? State[it.Item] = Math.Min(State.GetValueOrDefault(it.Item) + it.Amount, it.Limit)
-        : throw new CommandRejectedException("The command is unknown.");
-}
-
 [Replicated]
 internal sealed partial class GeneratedStock
 {
     private readonly Dictionary<string, long> _items = [];
     private readonly Dictionary<int, long> _shelves = [];
+
+    [Command]
+    public long Add(string item, int amount, string note) => _items[item] = _items.GetValueOrDefault(item) + amount;
 
     [Command]
     public long Restock(string item, int amount, long limit) =>
@@ -86,19 +68,15 @@ internal sealed partial class GeneratedStock
         _shelves[shelf] = Math.Min(_shelves.GetValueOrDefault(shelf) + amount, limit);
 }
 
-internal sealed class ChangeTable(string path)
-    : SqliteStateMachine<Change, long>(() => new SqliteConnection($"Data Source={path}"), LadderJson.Default)
+[Replicated]
+internal sealed partial class ChangeTable(string path)
+    : ReplicatedDatabase(() => new SqliteConnection($"Data Source={path}"))
 {
     internal const string Create = "CREATE TABLE changes (item TEXT, amount INTEGER, note TEXT)";
     internal const string Insert = "INSERT INTO changes VALUES ($1, $2, $3)";
 
     protected override string Schema => Create;
 
-    protected override long Apply(Change command, CommandContext context) =>
-        Execute(Insert, command.Item, command.Amount, command.Note);
+    [Command]
+    public long Add(string item, int amount, string note) => Execute(Insert, item, amount, note);
 }
-
-[JsonSerializable(typeof(Change))]
-[JsonSerializable(typeof(StockCommand))]
-[JsonSerializable(typeof(Dictionary<string, long>))]
-internal sealed partial class LadderJson : JsonSerializerContext;

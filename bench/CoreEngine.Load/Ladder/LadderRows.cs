@@ -53,24 +53,9 @@ internal static class LadderRows
                 + $"{runner.Of(row, static one => one.CpuUs).Median,12:F2} {bytes,8}  {ratio}");
         }
 
-        CompareGenerated(run, runner);
         foreach (string row in run.Get(FeatureCommands.Sustain) > 0 ? runner.Names.Intersect(LadderCluster.Rows) : [])
         {
             await SustainAsync(run, row, runner.Of(row, static one => one.Rate).Median);
-        }
-    }
-
-    private static void CompareGenerated(FeatureRun run, Runner<Throughput> runner)
-    {
-        if (!runner.Names.Contains(LadderCluster.Derived))
-        {
-            return;
-        }
-
-        foreach (string row in runner.Names.Intersect([LadderCluster.Generated, LadderCluster.GeneratedValues]))
-        {
-            string ratio = runner.Ratio(row, LadderCluster.Derived, static one => one.Rate).WithQuartiles;
-            run.Print($"  rate of {row} / {LadderCluster.Derived}: {ratio}");
         }
     }
 

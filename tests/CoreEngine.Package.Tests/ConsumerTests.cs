@@ -18,7 +18,7 @@ public class ConsumerTests(Feed feed)
 
     private const string RandomIds =
         """
-        abstract class Ids() : CoreEngine.StateMachine<Guid, int, Guid>(default, null!)
+        abstract class Ids() : CoreEngine.StateMachine<Guid, int, Guid>(default, null!, null!, null!)
         {
             protected override Guid Apply(int command, CoreEngine.CommandContext context) => Guid.NewGuid();
         }

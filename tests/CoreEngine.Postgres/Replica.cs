@@ -5,7 +5,6 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -15,26 +14,28 @@ using Npgsql;
 namespace CoreEngine.Postgres;
 
 /// <summary>Emits the next numbers below the command's, so proposing a command twice is harmless.</summary>
-internal sealed class Numbers() : OutboxStateMachine<int, int, int>(0, NumbersJson.Default)
+[Replicated]
+internal sealed partial class Numbers : ReplicatedOutbox
 {
     internal const int Keys = 97;
 
-    protected override ulong ApplicationHash => (ulong)State;
+    private int _next;
 
-    protected override int Apply(int command, CommandContext context)
+    [Query]
+    public int Emitted() => _next;
+
+    [Command]
+    public int EmitBelow(int target)
     {
-        for (int end = int.Min(command, State + 50); State < end; State++)
+        for (int end = int.Min(target, _next + 50); _next < end; _next++)
         {
             // Keys change over time, so the sink's table would grow with the run if nothing were deleted.
-            Emit($"{State / 2000}/{State % Keys}", $"{State}");
+            Emit($"{_next / 2000}/{_next % Keys}", $"{_next}");
         }
 
-        return State;
+        return _next;
     }
 }
-
-[JsonSerializable(typeof(int))]
-internal sealed partial class NumbersJson : JsonSerializerContext;
 
 /// <summary>One replica process, with default options. It takes orders on its input and reports on its output.
 /// </summary>
@@ -150,7 +151,7 @@ internal sealed class Replica(Engine engine, IGroup<Numbers> numbers, SqlEffectS
 
     private async Task ReportIfDrainedAsync(OutboxDispatcher outbox)
     {
-        if (await numbers.QueryAsync(machine => machine.State) is { IsGranted: true } read && read.Value == _target
+        if (await numbers.EmittedAsync() is { IsGranted: true } read && read.Value == _target
             && await outbox.GetStatusAsync() is { IsGranted: true, Value: { PendingEffects: 0 } status })
         {
             Console.WriteLine($"drained {status.SinkRestores}");
@@ -166,7 +167,8 @@ internal sealed class Replica(Engine engine, IGroup<Numbers> numbers, SqlEffectS
             for (int emitted = 0; !leadership.Lost.IsCancellationRequested;)
             {
                 int target = Volatile.Read(ref _target);
-                if (emitted < target && await numbers.ProposeAsync(target) is { Status: CommandStatus.Applied } result)
+                if (emitted < target
+                    && await numbers.EmitBelowAsync(target) is { Status: CommandStatus.Applied } result)
                 {
                     emitted = result.Reply;
                 }

@@ -38,10 +38,10 @@ api.MapGet("/orders", async (IGroup<Orders> orders) =>
 });
 
 api.MapPut("/sales/{id}", async (string id, Sale sale, IGroup<Sales> sales) =>
-    Reply(await sales.ProposeAsync(sale with { Id = id }, KeyOf(id))));
+    Reply(await sales.SellAsync(id, sale.Customer, KeyOf(id))));
 api.MapGet("/sales", async (IGroup<Sales> sales) =>
 {
-    var all = await sales.QueryAsync(machine => machine.All(), Read.Linearizable);
+    var all = await sales.AllAsync();
     return all.IsGranted ? Results.Ok(all.Value) : Unavailable(all.Point.Refusal.Statement);
 });
 

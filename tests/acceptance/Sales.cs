@@ -1,22 +1,21 @@
-using System.Text.Json.Serialization;
 using CoreEngine.Recipes.Outbox;
 
 /// <summary>Records each sale, and sends its invoice to another system.</summary>
-sealed class Sales() : OutboxStateMachine<List<string>, Sale, int>([], SalesJson.Default)
+[Replicated]
+sealed partial class Sales : ReplicatedOutbox
 {
-    public string[] All() => [.. State];
+    private readonly List<string> _ids = [];
 
-    protected override int Apply(Sale sale, CommandContext context)
+    [Query]
+    public List<string> All() => _ids;
+
+    [Command]
+    public int Sell(string id, string customer)
     {
-        Emit(key: sale.Customer, payload: sale.Id);
-        State.Add(sale.Id);
-        return State.Count;
+        Emit(key: customer, payload: id);
+        _ids.Add(id);
+        return _ids.Count;
     }
 }
 
-sealed record Sale(string Id, string Customer);
-
-[JsonSerializable(typeof(Sale))]
-[JsonSerializable(typeof(List<string>))]
-[JsonSerializable(typeof(int))]
-sealed partial class SalesJson : JsonSerializerContext;
+sealed record Sale(string Customer);

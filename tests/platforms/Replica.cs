@@ -11,18 +11,6 @@ if (args is ["sql"])
     return;
 }
 
-if (args is ["json"])
-{
-    await JsonChecks.RunAsync();
-    return;
-}
-
-if (args is ["get-only"])
-{
-    await GetOnlyChecks.RunAsync();
-    return;
-}
-
 if (args is ["replicated"])
 {
     await ReplicatedChecks.RunAsync();

@@ -1,5 +1,6 @@
 using CoreEngine;
-using static JsonChecks;
+using CoreEngine.Crypto;
+using CoreEngine.Model.Signing;
 
 /// <summary>Generated code reaches private fields by name and runs no constructors, so a compiler must keep both the
 /// fields and their types.</summary>
@@ -7,11 +8,20 @@ internal static class ReplicatedChecks
 {
     public static async Task RunAsync()
     {
+        GroupKeys keys = Ed25519Keys.Generate(1)[0];
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
-        IGroup<Depot> depot = await OpenAsync(cluster[1], "first");
+        IGroup<Depot> depot = await OpenAsync(cluster[1], "first", keys);
         var parcel = new Labelled<Parcel>(new ColdParcel(3, Degrees: -18), "fish");
         var shelf = new Labelled<Shelf>(new Shelf(7), "top");
-        Expect((await depot.StoreAsync(parcel, shelf, new Seal(42))).Reply == parcel, "a command returns its reply");
+        CommandResult<Labelled<Parcel>> stored = await depot.StoreAsync(parcel, shelf, new Seal(42));
+        Expect(stored.Reply == parcel, "a command returns its reply");
+
+        CommitProof proof = (await depot.Group.GetProofAsync(stored.Receipt.Coordinate)).Proof;
+        var store = Depot.Methods.Store;
+        bool Proves(int code) => proof.TryVerifyTypedReply(
+            keys.Trusted, cluster[1].Cluster, depot.Group.Number, new(parcel, shelf, new Seal(code)), store.Arguments,
+            parcel, store.Result, out _, out _);
+        Expect(Proves(42) && !Proves(43), "a proof covers a private field");
         await InspectAsync(depot, inspections: 1);
 
         DateTimeOffset due = (await depot.ScheduleAsync(TimeSpan.FromDays(1))).Reply;
@@ -20,14 +30,14 @@ internal static class ReplicatedChecks
         Expect((await depot.Group.SnapshotAsync()).IsTaken, "a snapshot is taken");
 
         // No command sets the name, so only the snapshot can bring it back.
-        depot = await OpenAsync(await cluster.RestartAsync(1), "second");
+        depot = await OpenAsync(await cluster.RestartAsync(1), "second", keys);
         Expect((await depot.ReportAsync()).Value == expected, "every field survives a restart");
         await InspectAsync(depot, inspections: 2);
     }
 
-    private static async Task<IGroup<Depot>> OpenAsync(Engine engine, string name)
+    private static async Task<IGroup<Depot>> OpenAsync(Engine engine, string name, GroupKeys keys)
     {
-        Group group = await engine.OpenGroupAsync("replicated", new Depot(name), GroupOptions.Raft());
+        Group group = await engine.OpenGroupAsync("replicated", new Depot(name), GroupOptions.Raft(keys));
         await group.WaitForLeadershipAsync();
         return group.As<Depot>();
     }
@@ -37,6 +47,15 @@ internal static class ReplicatedChecks
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         await depot.ScheduleAsync(TimeSpan.FromMilliseconds(50));
         Expect(await depot.WatchReportAsync(timeout.Token).AnyAsync(it => it.Inspections == inspections), "an alarm");
+    }
+
+    private static void Expect(bool holds, string what)
+    {
+        if (!holds)
+        {
+            Console.WriteLine($"failed: {what}");
+            Environment.ExitCode = 1;
+        }
     }
 }
 

@@ -1,5 +1,4 @@
 using System.Data.Common;
-using System.Text.Json.Serialization;
 using CoreEngine;
 using Microsoft.Data.Sqlite;
 
@@ -17,7 +16,7 @@ internal static class SqlChecks
             IGroup<Database> group = await OpenAsync(cluster[1], $"first-{usesDriver}", usesDriver);
             async Task CheckAsync(string sql, string expected)
             {
-                CommandResult<string> result = await group.ProposeAsync(sql);
+                CommandResult<string> result = await group.ChangeAsync(sql);
                 Expect(expected, result.Status == CommandStatus.Applied ? result.Reply : $"{result.Status}", sql);
             }
 
@@ -38,7 +37,7 @@ internal static class SqlChecks
             {
                 string sql = $"SELECT count(*) FROM t {plan} WHERE time(due, 'localtime') = '00:00:00'";
                 await CheckAsync(sql, "1");
-                Expect("1", (await group.QueryAsync(database => database.Run(sql))).Value, sql);
+                Expect("1", (await group.SelectAsync(sql)).Value, sql);
             }
 
             // SQL that does not compile stops the replica.
@@ -61,29 +60,31 @@ internal static class SqlChecks
             Environment.ExitCode = 1;
         }
     }
-
-    private sealed class Database(string file, bool usesDriver)
-        : SqliteStateMachine<string, string>(() => new SqliteConnection($"Data Source={file}.db"), SqlJson.Default)
-    {
-        protected override string Schema =>
-            "CREATE TABLE t (id INTEGER PRIMARY KEY, due); CREATE INDEX by_time ON t (time(due, 'localtime'))";
-
-        public string Run(string sql)
-        {
-            if (!usesDriver)
-            {
-                return string.Concat(Query(sql, row => row[0]));
-            }
-
-            using DbCommand command = Connection.CreateCommand();
-            command.CommandText = sql;
-            using DbDataReader reader = command.ExecuteReader();
-            return reader.Read() ? $"{reader[0]}" : "";
-        }
-
-        protected override string Apply(string command, CommandContext context) => Run(command);
-    }
 }
 
-[JsonSerializable(typeof(string))]
-internal sealed partial class SqlJson : JsonSerializerContext;
+[Replicated]
+internal sealed partial class Database(string file, [NotStored] bool usesDriver)
+    : ReplicatedDatabase(() => new SqliteConnection($"Data Source={file}.db"))
+{
+    protected override string Schema =>
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, due); CREATE INDEX by_time ON t (time(due, 'localtime'))";
+
+    [Command]
+    public string Change(string sql) => Run(sql);
+
+    [Query]
+    public string Select(string sql) => Run(sql);
+
+    private string Run(string sql)
+    {
+        if (!usesDriver)
+        {
+            return string.Concat(Query(sql, row => row[0]));
+        }
+
+        using DbCommand command = Connection.CreateCommand();
+        command.CommandText = sql;
+        using DbDataReader reader = command.ExecuteReader();
+        return reader.Read() ? $"{reader[0]}" : "";
+    }
+}

@@ -101,11 +101,10 @@ sql() {
     echo "$platform: the SQLite checks passed"
 }
 
-# Argument: json, get-only or replicated. NativeAOT fails the first; see docs/internals/releases.md.
-checks() {
-    enter "$1"
-    timeout 300 ../Replica "$1" >checks.log 2>&1 || fail "the $1 checks"
-    echo "$platform: the $1 checks passed"
+replicated() {
+    enter replicated
+    timeout 300 ../Replica replicated >checks.log 2>&1 || fail "the checks of replicated classes"
+    echo "$platform: the checks of replicated classes passed"
 }
 
 # Wine implements FlushFileBuffers with fsync, which strace can fail.
@@ -131,16 +130,13 @@ case $platform in
     aot)
         replica=("$out/aot/Replica")
         sql
-        checks get-only
-        checks replicated
+        replicated
         cluster plaintext '+ [A-Za-z_]*, native library'
         cluster tls 'TLS 1.3'
         ;;
     readytorun | trimmed | single-file)
         sql
-        checks json
-        checks get-only
-        checks replicated
+        replicated
         ;;
     arm64)
         replica=(qemu-aarch64-static -L "$out/arm64-root" "$out/arm64/Replica")

@@ -19,7 +19,7 @@ internal static class GeneratedTargets
     private const BindingFlags OwnFields =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    private static readonly ISerializer<Invocation> Commands = ReplicatedModel.Of(new Zoo())!.Commands;
+    private static readonly ISerializer<Invocation> Commands = new Zoo().Gate.Reader;
 
     private static readonly string[] Tokens =
     [

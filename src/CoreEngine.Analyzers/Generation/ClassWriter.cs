@@ -86,6 +86,10 @@ internal sealed class ClassWriter(Unit unit)
         List<string> members = Base is "CoreEngine.ReplicatedDatabase"
             ? []
             : [$"model.AddState(this, {_codecs.Objects.OfFields(_type, _type, isMachine: true)});"];
+        _ = unit.Require(unit.Writes is "null" || unit.Reads is not "null", _type, "also needs ReadsWith.");
+        members.Add(
+            $"model.Configure({Code.Of(unit.KeepsJsonFormat)}, {Code.Of(unit.RestoresCopies)}, {unit.Reads}, "
+            + $"{unit.Writes});");
         members.AddRange(methods.Select(static it => it.IsAlarm
             ? $"model.AddAlarm(Methods.@{it.Symbol.Name}, () => this.@{it.Due});"
             : $"model.AddMethod(Methods.@{it.Symbol.Name});"));
@@ -100,14 +104,25 @@ internal sealed class ClassWriter(Unit unit)
             ]);
     }
 
-    private string WriteValue() => Code.Block(
-        Head(_type),
-        [
-            "[global::System.ComponentModel.EditorBrowsable(global::System.ComponentModel.EditorBrowsableState.Never)]",
-            $"public static global::CoreEngine.ISerializer<{Code.Of(_type)}> {CodecWriter.Exported} => "
-                + $"{_codecs.OfAny(_type, _type)};",
-            _codecs.ToString(),
-        ]);
+    /// <summary>Other projects compose the hidden serializer. The public one gives way to a member of its name.
+    /// </summary>
+    private string WriteValue()
+    {
+        string head = $"public static global::CoreEngine.ISerializer<{Code.Of(_type)}>";
+        string codec = _codecs.OfAny(_type, _type);
+        string stored = unit.Reads is "null" ? codec : $"{Code.Model}.Convert({codec}, {unit.Reads})";
+        bool isTaken = _type.Name is "Serializer" || _type.SelfAndBases().Any(it =>
+            it.GetMembers("Serializer").Any() && it.GetMembers(CodecWriter.Exported).IsEmpty);
+        return Code.Block(
+            Head(_type),
+            [
+                "[global::System.ComponentModel.EditorBrowsable("
+                    + "global::System.ComponentModel.EditorBrowsableState.Never)]",
+                $"{head} {CodecWriter.Exported} => {codec};",
+                isTaken ? "" : $"/// <summary>Converts a value to JSON.</summary>\n{head} Serializer => {stored};",
+                _codecs.ToString(),
+            ]);
+    }
 
     private string WriteCalls(MethodModel[] methods)
     {

@@ -76,16 +76,18 @@ internal sealed class MethodModel(IMethodSymbol method)
         }
 
         string result = method.ReturnsVoid ? $"{Code.Model}.Void" : codecs.Of(method.ReturnType, method);
+        string type = $"global::CoreEngine.Generated.ReplicatedMethod<{arguments}, {Result}>";
         return
         [
             $"/// <summary>The arguments of <c>{method.Name}</c>.</summary>",
             $"{Access} readonly record struct {method.Name}Arguments("
                 + $"{Code.List(Parameters.Select(static it => $"{Code.Of(it.Type)} {PropertyOf(it)}"))});",
             $"/// <summary>The stored name and the serializers of <c>{method.Name}</c>.</summary>",
-            $"{Access} static global::CoreEngine.Generated.ReplicatedMethod<{arguments}, {Result}> @{method.Name} "
-                + $"{{ get; }} = new({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
+            $"{Access} static {type} @{method.Name} {{ get; }} = "
+                + $"new {type}({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
                 + $"static (machine, it, context) => {Body($"(({Code.Of(unit.Type)})machine)")})"
-                + $"{(FreesMemory(unit.Project) ? " { FreesMemory = true }" : "")};",
+                + $"{(FreesMemory(unit.Project) ? " { FreesMemory = true }" : "")}"
+                + $"{(unit.Reads is "null" ? "" : $".Convert({unit.Reads}, {unit.Writes})")};",
         ];
     }
 

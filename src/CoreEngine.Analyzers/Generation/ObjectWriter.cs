@@ -46,8 +46,16 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         CheckLosses(type, fields, isMachine);
         foreach (StoredField field in fields)
         {
-            string value = codecs.Of(field.Field.Type, field.Declared);
             string access = $"{Accessor(field.Field)}({(type.IsValueType ? "ref " : "")}it)";
+            if (!isMachine && field.IsExtensionData)
+            {
+                string empty = field.Field.NullableAnnotation == NullableAnnotation.Annotated ? "" : " ?? new()";
+                codecs.AddStatement($"{Code.Model}.AddExtensionData<{name}>({codec}, static it => {access}, "
+                    + $"static (it, value) => {{ {access} = value{empty}; return it; }});");
+                continue;
+            }
+
+            string value = codecs.Of(field.Field.Type, field.Declared);
             string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, type, value);
             AddField((name, codec), (field.Name, field.Declared), (field.Field.Type, value), access, null, initial);
         }
@@ -153,9 +161,9 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         foreach (StoredField field in all)
         {
             _ = unit.Require(
-                field.Name is not "" || (isMachine && stored.Length == 1),
+                field.Name is not "" || ((isMachine || type.IsValueType) && stored.Length == 1),
                 field.Declared,
-                "can have an empty stored name only as the one field of a replicated class.");
+                "can have an empty stored name only as the one field of a replicated class or a struct.");
             _ = unit.Require(
                 isMachine || field.IsStored
                     || (field.Parameter is null && codecs.Initializers.SourcesOf(field).Length == 0),
@@ -215,6 +223,10 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
                 string name = CaseName(derived, type);
                 cases.Add((name, derived));
                 _ = unit.Require(name is not "", derived, "needs a stored name.");
+                _ = unit.Require(
+                    StoredField.Of(derived, unit.Project).All(static it => it.Name is not ""),
+                    derived,
+                    $"is stored as a '{type.Name}', so its field needs a stored name.");
                 codecs.AddStatement(derived.Arity > 0 && derived.Arity != type.Arity
                     ? $"// {unit.CannotStore(member, $"the subclass '{derived}' has type parameters of its own.")}"
                     : $"{Code.Model}.AddCase<{Code.Of(type)}, {Code.Of(derived)}>("

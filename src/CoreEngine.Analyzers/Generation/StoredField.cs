@@ -34,6 +34,10 @@ internal sealed class StoredField
     internal bool IsStored => !(Field.IsMarked("NotStored") || Declared.IsMarked("NotStored")
         || Parameter.IsMarked("NotStored"));
 
+    internal bool IsExtensionData => Declared.Attribute("JsonExtensionData") is not null
+        && Field.Type is INamedTypeSymbol { Name: "Dictionary" or "IDictionary", Arity: 2 } map
+        && map.TypeArguments[1].FullName() is "System.Text.Json.JsonElement";
+
     /// <summary>Lists the derived type's fields first, as System.Text.Json does.</summary>
     internal static IEnumerable<StoredField> Of(INamedTypeSymbol type, Project project) =>
         from level in type.SelfAndBases().Where(project.Declares)

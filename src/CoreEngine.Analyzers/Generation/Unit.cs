@@ -21,6 +21,13 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
 
     internal bool KeepsJsonFormat { get; } = type.Attribute("Replicated").Argument("KeepsJsonFormat").Value is true;
 
+    internal bool RestoresCopies { get; } = type.Attribute("Replicated").Argument("RestoresCopies").Value is true;
+
+    /// <summary>The method that turns stored bytes into JSON, as an expression.</summary>
+    internal string Reads => field ??= Conversion("ReadsWith", "System.ReadOnlySpan<byte>, System.Type");
+
+    internal string Writes => field ??= Conversion("WritesCommandsWith", "System.ReadOnlySpan<byte>");
+
     internal bool CanUse(ISymbol symbol) =>
         compilation.IsSymbolAccessibleWithin(symbol, type) && symbol is not INamedTypeSymbol { IsFileLocal: true };
 
@@ -53,6 +60,16 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
     private static DiagnosticDescriptor Error(string id, string title, string message) => new(
         id, title, message, "CoreEngine", DiagnosticSeverity.Error, isEnabledByDefault: true,
         customTags: WellKnownDiagnosticTags.NotConfigurable);
+
+    private string Conversion(string setting, string parameters) =>
+        type.Attribute("Replicated").Argument(setting).Value is string name && Require(
+            type.GetMembers(name).OfType<IMethodSymbol>().Any(it => it is { IsStatic: true, Arity: 0 }
+                && it.ReturnType.ToDisplayString() is "System.ReadOnlySpan<byte>"
+                && Code.List(it.Parameters.Select(static each => each.Type.ToDisplayString())) == parameters),
+            type,
+            $"needs the method that {setting} names: static System.ReadOnlySpan<byte> {name}({parameters}).")
+            ? $"{Code.Of(type)}.@{name}"
+            : "null";
 
     private void Report(DiagnosticDescriptor rule, ISymbol symbol, string text) => Errors.Add(Diagnostic.Create(
         rule,

@@ -5,14 +5,29 @@ namespace CoreEngine;
 /// <summary>Makes a partial class a state machine. Every field is its state, and each method with
 /// <see cref="CommandAttribute"/> or <see cref="QueryAttribute"/> gets a typed call on <see cref="IGroup{TMachine}"/>.
 /// </summary>
-/// <remarks>On a partial type without such methods, it lets the replicated classes of other projects store that type.
-/// </remarks>
+/// <remarks>A partial type without such methods gets a static <c>Serializer</c>, for a store's values. The replicated
+/// classes of other projects can then store it too.</remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, Inherited = false)]
 public sealed class ReplicatedAttribute : Attribute
 {
     /// <summary>Set it if the class takes over a group that used a JSON context. Enums then stay numbers, and commands
     /// keep their computed properties. The default is false.</summary>
     public bool KeepsJsonFormat { get; set; }
+
+    /// <summary>The name of a method that turns stored bytes into this release's JSON:
+    /// <c>static ReadOnlySpan&lt;byte&gt; M(ReadOnlySpan&lt;byte&gt; stored, Type type)</c>.</summary>
+    /// <remarks>It gets every command, reply and state, on any thread, and returns current JSON unchanged. The type is
+    /// <see cref="Generated.Invocation"/> for a command, the return type for a reply, and otherwise this one.</remarks>
+    public string? ReadsWith { get; set; }
+
+    /// <summary>The name of a method that turns a command's JSON into the bytes of an earlier format:
+    /// <c>static ReadOnlySpan&lt;byte&gt; M(ReadOnlySpan&lt;byte&gt; json)</c>.</summary>
+    /// <remarks>A retry then matches a command in that format. <see cref="ReadsWith"/> must undo it.</remarks>
+    public string? WritesCommandsWith { get; set; }
+
+    /// <summary>Accepts a JSON context's snapshot in which members share an array or a JSON node. Each member then gets
+    /// its own copy. The default is false.</summary>
+    public bool RestoresCopies { get; set; }
 }
 
 /// <summary>Marks a method that changes the state. It runs on every replica, in the order of the log.</summary>

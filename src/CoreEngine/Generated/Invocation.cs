@@ -35,7 +35,7 @@ internal interface ICommand : ICase
     string Name { get; }
 
     /// <summary>Begins after the discriminator, or on the first token if the command has no name.</summary>
-    Invocation Read(ref Utf8JsonReader reader);
+    Invocation Read(ref Utf8JsonReader reader, JsonUse use);
 
     Shape Describe(ShapeTable shapes);
 }
@@ -52,7 +52,7 @@ internal sealed class CommandsCodec(List<ICommand> commands) : Codec<Invocation>
         ICommand? command = commands is not [{ Name: "" }] && Discriminator.TryRead(ref reader)
             ? Discriminator.Find(commands, ref reader)
             : Unnamed;
-        return command?.Read(ref reader) ?? throw new JsonException(
+        return command?.Read(ref reader, use) ?? throw new JsonException(
             "The command has no $type. If a JSON context wrote it, add [StoredAs(\"\")] to its method.");
     }
 
@@ -74,7 +74,7 @@ internal sealed class CallCodec<T>(string name, ObjectCodec<T> arguments) : Code
     internal override void Write(JsonSink sink, T value) => arguments.Write(sink, value, name);
 
     internal override T Read(ref Utf8JsonReader reader, JsonUse use) => TryEnter(ref reader)
-        ? ReadArguments(ref reader)
+        ? ReadArguments(ref reader, use)
         : throw new JsonException($"The JSON is not a call of '{name}'.");
 
     internal override T Copy(T value, int depth) => arguments.Copy(value, depth);
@@ -82,8 +82,8 @@ internal sealed class CallCodec<T>(string name, ObjectCodec<T> arguments) : Code
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => arguments.Describe(shapes);
 
     /// <inheritdoc cref="ICommand.Read"/>
-    internal T ReadArguments(ref Utf8JsonReader reader) =>
-        name is "" ? arguments.Read(ref reader, JsonUse.Command) : arguments.ReadFields(ref reader, JsonUse.Command);
+    internal T ReadArguments(ref Utf8JsonReader reader, JsonUse use) =>
+        name is "" ? arguments.Read(ref reader, use) : arguments.ReadFields(ref reader, use);
 
     internal bool Matches(ReadOnlySpan<byte> call)
     {

@@ -21,7 +21,9 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     private readonly byte[] _utf8Name;
     private readonly CallCodec<TArguments> _calls;
     private readonly Codec<TResult> _results;
+    private readonly CodecFormat<TArguments> _commands;
     private readonly CodecFormat<TResult> _replies;
+    private readonly FunctionFormat<byte[]> _replyJson;
     private readonly Func<object, TArguments, CommandContext, TResult> _run;
 
     /// <summary>For generated code. The serializers must come from <see cref="ReplicatedModel"/>.</summary>
@@ -35,7 +37,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     {
         (Name, IsQuery, _run, _utf8Name) = (name, isQuery, run, Encoding.UTF8.GetBytes(name));
         (_calls, _results) = (new(name, (ObjectCodec<TArguments>)arguments), (Codec<TResult>)result);
-        (Arguments, _replies) = (new CodecFormat<TArguments>(_calls, JsonUse.Command), new(_results, JsonUse.Reply));
+        (_commands, _replies) = (new(_calls, JsonUse.Command), new(_results, JsonUse.Reply));
+        _replyJson = new(static (json, writer) => writer.Write(json), bytes => _replies.Form.ToJson(bytes).ToArray());
         BareArguments = new((Codec<TArguments>)arguments, JsonUse.Command);
     }
 
@@ -50,7 +53,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     public bool FreesMemory { get; init; }
 
     /// <summary>Converts a call to the JSON that the log holds: the method's name and its arguments.</summary>
-    public ISerializer<TArguments> Arguments { get; }
+    public ISerializer<TArguments> Arguments => _commands;
 
     /// <summary>Converts the method's result to JSON.</summary>
     public ISerializer<TResult> Result => _replies;
@@ -62,12 +65,22 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     /// <summary>The arguments without the method's name.</summary>
     internal CodecFormat<TArguments> BareArguments { get; }
 
+    /// <summary>For generated code, which passes the methods that <see cref="ReplicatedAttribute"/> names.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public ReplicatedMethod<TArguments, TResult> Convert(
+        Func<ReadOnlySpan<byte>, Type, ReadOnlySpan<byte>> reads, Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>>? writes)
+    {
+        (_commands.Form, _replies.Form) = (new(reads, typeof(Invocation), writes), new(reads, typeof(TResult)));
+        return this;
+    }
+
     /// <summary>Reads a command from a change feed, if it is a call of this method.</summary>
     /// <exception cref="JsonException">This release cannot read the call whole.</exception>
     public bool TryRead(ReadOnlySpan<byte> command, out TArguments arguments)
     {
-        bool matches = !command.IsEmpty && !command.SequenceEqual(CommandGate.Invalid) && _calls.Matches(command);
-        arguments = matches ? Arguments.Deserialize(command) : default;
+        command = command.IsEmpty || command.SequenceEqual(CommandGate.Invalid) ? [] : _commands.Form.ToJson(command);
+        bool matches = !command.IsEmpty && _calls.Matches(command);
+        arguments = matches ? _calls.Read(command, JsonUse.Command) : default;
         return matches;
     }
 
@@ -78,13 +91,13 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         return command is Reused;
     }
 
-    Invocation ICommand.Read(ref Utf8JsonReader reader) => Bind(_calls.ReadArguments(ref reader));
+    Invocation ICommand.Read(ref Utf8JsonReader reader, JsonUse use) => Bind(_calls.ReadArguments(ref reader, use));
 
     Shape ICommand.Describe(ShapeTable shapes) => _calls.Describe(shapes);
 
     ValueTask<CommandResult<byte[]>> INamedMethod.ProposeAsync(
         Group group, ReadOnlySpan<byte> arguments, IdempotencyKey key) =>
-        ReplicatedModel.Of(group)!.ProposeAsync(group, Bind(BareArguments.Deserialize(arguments)), key);
+        ReplicatedModel.Of(group)!.ProposeAsync(group, Bind(BareArguments.Deserialize(arguments)), _replyJson, key);
 
     Func<IStateMachine, byte[]> INamedMethod.BindQuery(ReadOnlySpan<byte> arguments)
     {

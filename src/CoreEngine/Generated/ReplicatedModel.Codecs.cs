@@ -1,7 +1,9 @@
 using System;
 using System.Collections.Generic;
 using System.Numerics;
+using System.Text.Json;
 using System.Text.Json.Serialization;
+using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Generated;
@@ -76,6 +78,18 @@ public sealed partial class ReplicatedModel
         ISerializer<TOwner> owner, string name, ISerializer<T> value, Func<TOwner, T> get) =>
         ((ObjectCodec<TOwner>)owner).Computed.Add(
             new FieldCodec<TOwner, T>(name, name, (Codec<T>)value, get, static (it, _) => it, null));
+
+    /// <summary>Adds the field that keeps the unknown members of a store's value.</summary>
+    public static void AddExtensionData<TOwner>(
+        ISerializer<TOwner> owner,
+        Func<TOwner, IDictionary<string, JsonElement>?> get,
+        Func<TOwner, Dictionary<string, JsonElement>?, TOwner> set) =>
+        ((ObjectCodec<TOwner>)owner).Extension = new(get, set);
+
+    /// <summary>A store's value whose bytes pass through <see cref="ReplicatedAttribute.ReadsWith"/>.</summary>
+    public static ISerializer<T> Convert<T>(
+        ISerializer<T> inner, Func<ReadOnlySpan<byte>, Type, ReadOnlySpan<byte>> reads) =>
+        new FunctionFormat<T>(inner.Serialize, it => inner.Deserialize(new StoredForm(reads, typeof(T)).ToJson(it)));
 
     /// <summary>Adds a subclass to a result of <see cref="Object"/>.</summary>
     public static void AddCase<TBase, T>(ISerializer<TBase> owner, string name, ISerializer<T> derived)

@@ -19,17 +19,16 @@ namespace CoreEngine.Generated;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class ReplicatedModel
 {
-    private static readonly FunctionFormat<byte[]> Verbatim =
-        new(static (bytes, writer) => writer.Write(bytes), static bytes => bytes.ToArray());
-
     private readonly List<ICommand> _commands = [];
+    private readonly CodecFormat<Invocation> _calls;
+    private bool _restoresCopies;
     private Lazy<IStateJson>? _state;
     private Target? _target;
 
     /// <summary>Creates an empty model.</summary>
     public ReplicatedModel()
     {
-        Commands = new CodecFormat<Invocation>(new CommandsCodec(_commands), JsonUse.Command);
+        _calls = new(new CommandsCodec(_commands), JsonUse.Command) { UseBeforeStrictMode = JsonUse.Command };
         States = new StateFormat(this);
     }
 
@@ -37,7 +36,7 @@ public sealed partial class ReplicatedModel
     public ISerializer<object> States { get; }
 
     /// <summary>The serializer of the commands, for a typed state machine's constructor.</summary>
-    public ISerializer<Invocation> Commands { get; }
+    public ISerializer<Invocation> Commands => _calls;
 
     /// <summary>The serializer of the replies, for a typed state machine's constructor.</summary>
     public ISerializer<Invocation> Replies { get; } = new ReplyFormat();
@@ -57,9 +56,24 @@ public sealed partial class ReplicatedModel
         machine.Methods = this;
     }
 
+    /// <summary>Passes on the settings of <see cref="ReplicatedAttribute"/>.</summary>
+    public void Configure(
+        bool keepsJsonFormat,
+        bool restoresCopies,
+        Func<ReadOnlySpan<byte>, Type, ReadOnlySpan<byte>>? reads,
+        Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>>? writes)
+    {
+        _calls.UseBeforeStrictMode = keepsJsonFormat ? JsonUse.OldCommand : JsonUse.Command;
+        (_calls.Form, _restoresCopies) = (new(reads, typeof(Invocation), writes), restoresCopies);
+    }
+
     /// <summary>Declares the fields as the state.</summary>
     public void AddState<TMachine>(TMachine machine, ISerializer<TMachine> fields)
-        where TMachine : class => _state = new(() => new FieldState<TMachine>(machine, (ObjectCodec<TMachine>)fields));
+        where TMachine : class => _state = new(() => new FieldState<TMachine>(machine, (ObjectCodec<TMachine>)fields)
+        {
+            Form = new(_calls.Form.Reads, typeof(TMachine)),
+            RestoresCopies = _restoresCopies,
+        });
 
     /// <summary>Declares a command or a query.</summary>
     public void AddMethod<TArguments, TResult>(ReplicatedMethod<TArguments, TResult> method)
@@ -104,8 +118,9 @@ public sealed partial class ReplicatedModel
         : throw new ArgumentException($"'{method.Name}' is not a command of group '{group.Name}'.", nameof(method));
 
     /// <summary>Leaves the reply as JSON.</summary>
-    internal ValueTask<CommandResult<byte[]>> ProposeAsync(Group group, Invocation command, IdempotencyKey key) =>
-        _target!.ProposeAsync(group, command, Verbatim, new(key, null), CancellationToken.None);
+    internal ValueTask<CommandResult<byte[]>> ProposeAsync(
+        Group group, Invocation command, ISerializer<byte[]> replies, IdempotencyKey key) =>
+        _target!.ProposeAsync(group, command, replies, new(key, null), CancellationToken.None);
 
     private abstract class Target(object machine)
     {

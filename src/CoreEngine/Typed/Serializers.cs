@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using CoreEngine.Apply;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Codecs;
 using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
@@ -11,6 +12,18 @@ namespace CoreEngine;
 /// <summary>Builds serializers that keep the engine's checks of JSON commands, replies and state.</summary>
 public static class Serializers
 {
+    /// <summary>Returns the JSON serializer of a number, a string, a Boolean, a GUID, a date or a time, which may be
+    /// nullable. A type with <see cref="ReplicatedAttribute"/> has its own, named <c>Serializer</c>.</summary>
+    /// <exception cref="NotSupportedException">The type is none of these.</exception>
+    public static ISerializer<T> For<T>() => Scalars<T>.Serializer ?? throw new NotSupportedException(
+        $"{typeof(T)} is not a scalar. Mark a partial record with [Replicated], and use its static Serializer.");
+
+    /// <summary>Turns JSON that was written with <c>ReferenceHandler.Preserve</c> into plain JSON, with a copy for each
+    /// reference. It is for <see cref="ReplicatedAttribute.ReadsWith"/>.</summary>
+    /// <exception cref="System.Text.Json.JsonException">The JSON is malformed or has a cycle, or the result exceeds
+    /// both 16 MiB and 64 times its size.</exception>
+    public static ReadOnlySpan<byte> CopyReferences(ReadOnlySpan<byte> json) => ReferenceCopier.Copy(json);
+
     /// <summary>Returns the serializer that a typed state machine makes from a JSON context.</summary>
     /// <exception cref="ArgumentException">The type is missing, or has fields that JSON would skip.</exception>
     public static ISerializer<T> Json<T>(JsonSerializerContext json) => new JsonFormat<T>(json);

@@ -58,10 +58,13 @@ internal sealed class StateSnapshots<TState>
     internal void Prepare() => _ = Json;
 
     /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
-    internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0) =>
-        _format is not { Type: null } && Immutability.IsProven(state)
-            ? new DeferredView(() => Serialize(state, digest, rules, migrations))
-            : Serialize(state, digest, rules, migrations);
+    internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0)
+    {
+        object? frozen = _format is { Type: null } ? Json!.Freeze(state) : Immutability.IsProven(state) ? state : null;
+        return frozen is null
+            ? Serialize(state, digest, rules, migrations)
+            : new DeferredView(() => Serialize((TState)frozen, digest, rules, migrations));
+    }
 
     internal async Task<(TState State, ulong Digest)> ReadAsync(
         PipeReader reader, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations, CancellationToken cancellationToken)

@@ -12,6 +12,8 @@ namespace CoreEngine;
 /// <summary>The base of all typed state machines. Derive from one of its subclasses.</summary>
 public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
+    private const string Undecodable = "The command cannot be decoded. See the replica's log.";
+
     private readonly ArrayBufferWriter<byte> _reply = new();
     private readonly ISerializer<TReply> _replies;
     private readonly CommandRandom _random = new();
@@ -20,6 +22,9 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
     private long _serializerErrors;
+
+    /// <summary>A command from before strict mode has been read, so the log's format is known.</summary>
+    private bool _hasReadOldCommand;
 
     private protected TypedStateMachine(ISerializer<TCommand> commands, ISerializer<TReply> replies)
     {
@@ -177,29 +182,30 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         if (_skips?.Invoke(context) == true)
         {
             _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");
-            rejection = Reject(context.Index, "An operator skipped the command.");
+            bool wasRejected = !Rules.IsStrict && !Gate.CanRead(bytes);
+            rejection = Reject(context.Index, wasRejected ? Undecodable : "An operator skipped the command.");
             return false;
         }
 
-        bool isInvalid = Rules.IsStrict && bytes.SequenceEqual(CommandGate.Invalid);
-        Exception? error = isInvalid
-            ? new FormatException("Its proposer could not read it, and has logged why.")
-            : Rules.IsStrict && Gate.Misreading is { } misreading ? new FormatException(misreading)
-            : CommandGate<TCommand>.TryRead(Rules.IsStrict ? Gate.Reader : CommandSerializer, bytes, out command);
+        bool isRejected = bytes.SequenceEqual(CommandGate.Invalid);
+        Exception? error = isRejected ? new FormatException("Its proposer could not read it, and has logged why.")
+            : !Rules.IsStrict ? ReadOld(bytes, context.Index, out command, out isRejected)
+            : Gate.Misreading is { } misreading ? new FormatException(misreading)
+            : CommandGate<TCommand>.TryRead(Gate.Reader, bytes, out command);
         if (error is null)
         {
             Current = context;
             return true;
         }
 
-        if ((Rules.IsStrict && !isInvalid) || IsLocalFailure(error))
+        if (!isRejected || IsLocalFailure(error))
         {
             Current = context;
             throw new UnreadableCommandException(context.Index, error);
         }
 
         Warn($"rejected an undecodable command at index {context.Index}", error);
-        rejection = Reject(context.Index, "The command cannot be decoded. See the replica's log.");
+        rejection = Reject(context.Index, Undecodable);
         return false;
     }
 
@@ -248,6 +254,28 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         {
             Gate.HasAllocated = true;
         }
+    }
+
+    /// <summary>Before strict mode, a log does not tell a command that was rejected as unreadable from one that this
+    /// release misnames. A replicated class rejects only what is no JSON, in a log whose other commands are.</summary>
+    private Exception? ReadOld(ReadOnlySpan<byte> bytes, ulong index, out TCommand command, out bool isRejected)
+    {
+        isRejected = true;
+        if (CommandSerializer is not IJsonFormat<TCommand> { Type: null })
+        {
+            return CommandGate<TCommand>.TryRead(CommandSerializer, bytes, out command);
+        }
+
+        Exception? loss = CommandGate<TCommand>.TryRead(Gate.Reader, bytes, out command);
+        Exception? error = loss is null ? null : CommandGate<TCommand>.TryRead(CommandSerializer, bytes, out command);
+        if (loss is not null && error is null)
+        {
+            Warn($"ignored a part of the command at index {index}, as CoreEngine 0.2.0 did", loss);
+        }
+
+        isRejected = error is FormatException && _hasReadOldCommand;
+        _hasReadOldCommand |= error is null;
+        return error;
     }
 
     private ReadOnlySpan<byte> ApplyOne(

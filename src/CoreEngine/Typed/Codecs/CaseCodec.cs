@@ -63,6 +63,8 @@ internal abstract class CaseCodec<TBase>(string name) : ICase
 
     internal abstract TBase Copy(TBase value, int depth);
 
+    internal abstract bool IsImmutable(HashSet<object> seen);
+
     internal abstract Shape Describe(ShapeTable shapes);
 }
 
@@ -76,6 +78,8 @@ internal sealed class CaseCodec<TBase, T>(string name, ObjectCodec<T> codec) : C
     internal override TBase ReadFields(ref Utf8JsonReader reader, JsonUse use) => codec.ReadFields(ref reader, use);
 
     internal override TBase Copy(TBase value, int depth) => codec.Copy((T)value!, depth);
+
+    internal override bool IsImmutable(HashSet<object> seen) => codec.IsImmutable(seen);
 
     internal override Shape Describe(ShapeTable shapes) => codec.Describe(shapes);
 }

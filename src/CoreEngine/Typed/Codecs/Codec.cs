@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.Text.Json;
 using CoreEngine.Model;
 using CoreEngine.Typed.Json;
@@ -52,6 +53,13 @@ internal abstract class Codec<T> : ISerializer<T>
     /// <summary>Returns a value that shares nothing mutable with this one.</summary>
     /// <exception cref="InvalidOperationException">The value could not be written either.</exception>
     internal virtual T Copy(T value, int depth) => value;
+
+    /// <summary>Whether nothing that a value holds can change. In doubt, it can.</summary>
+    /// <param name="seen">The codecs that are being asked, which ends the recursion.</param>
+    internal virtual bool IsImmutable(HashSet<object> seen) => true;
+
+    /// <summary>Whether the value's JSON is null.</summary>
+    internal virtual bool IsNull(T value) => value is null;
 
     internal Shape Describe(ShapeTable shapes) => Describe(shapes, allowsNull: !typeof(T).IsValueType);
 

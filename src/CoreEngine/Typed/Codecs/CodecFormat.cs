@@ -20,20 +20,45 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
 
     internal Shape Structure => field ??= codec.Describe(new(use));
 
+    /// <summary>Set before the first use.</summary>
+    internal StoredForm Form { get; set; }
+
+    /// <summary>Set for the commands of a group, which it then reads as before strict mode.</summary>
+    internal JsonUse? UseBeforeStrictMode { get; set; }
+
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
-        if (JsonSink.Write(writer, codec, value, use) is { } loss)
+        ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
+        if (JsonSink.Write(json ?? writer, codec, value, use) is { } loss)
         {
             throw new ArgumentException(loss, nameof(value));
         }
+
+        WriteStored(json, writer);
     }
 
-    public T Deserialize(ReadOnlySpan<byte> bytes) => codec.Read(bytes, use);
+    /// <exception cref="FormatException">No JSON context has read these bytes as a command either.</exception>
+    public T Deserialize(ReadOnlySpan<byte> bytes)
+    {
+        ReadOnlySpan<byte> json = Form.ToJson(bytes);
+        return UseBeforeStrictMode is null || IsJsonValue(json)
+            ? codec.Read(json, UseBeforeStrictMode ?? use)
+            : throw new FormatException("The command is null, or is not JSON.");
+    }
 
     public ISerializer<T> Strict(CommandReaders readers)
     {
-        (Shape? baseline, (uint, Shape)[] peers) = CommandFitter.FindOthers(Structure, readers);
-        return new FunctionFormat<T>((value, writer) => WriteCommand(value, writer, baseline, peers), Deserialize);
+        // No shape describes the bytes of the application's own conversion.
+        (Shape? baseline, (uint, Shape)[] peers) =
+            CommandFitter.FindOthers(Structure, Form.Writes is null ? readers : CommandReaders.Any);
+        return new FunctionFormat<T>(
+            (value, writer) =>
+            {
+                ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
+                WriteCommand(value, json ?? writer, baseline, peers);
+                WriteStored(json, writer);
+            },
+            bytes => codec.Read(Form.ToJson(bytes), use));
     }
 
     public ISerializer<T> ForReplies(Func<ApplyRules> rules) =>
@@ -52,6 +77,30 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
         if (unsorted is not null)
         {
             SortedJson.Write(writer, unsorted.WrittenSpan, Structure);
+        }
+    }
+
+    /// <summary>Allows what the options of a JSON context could.</summary>
+    private static bool IsJsonValue(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new Utf8JsonReader(
+            bytes,
+            new() { MaxDepth = int.MaxValue, AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
+        try
+        {
+            return reader.Read() && reader.TokenType != JsonTokenType.Null && reader.TrySkip() && !reader.Read();
+        }
+        catch (JsonException)
+        {
+            return false;
+        }
+    }
+
+    private void WriteStored(ArrayBufferWriter<byte>? json, IBufferWriter<byte> writer)
+    {
+        if (json is not null)
+        {
+            writer.Write(Form.Writes!(json.WrittenSpan));
         }
     }
 

@@ -51,7 +51,8 @@ internal sealed class CollectionCodec<T, TItem>(
 
     internal override T Read(ref Utf8JsonReader reader, JsonUse use)
     {
-        if (reader.TokenType == JsonTokenType.Null && !(typeof(T).IsValueType && use == JsonUse.Command))
+        if (reader.TokenType == JsonTokenType.Null
+            && !(typeof(T).IsValueType && use is JsonUse.Command or JsonUse.OldCommand))
         {
             return default!;
         }
@@ -80,6 +81,11 @@ internal sealed class CollectionCodec<T, TItem>(
             ? create([.. all.Select(each => item.Copy(each, Deeper(depth)))])
             : throw new InvalidOperationException($"A {typeof(T)} {Changed}");
     }
+
+    internal override bool IsImmutable(HashSet<object> seen) =>
+        !isMutable && !typeof(T).IsInterface && item.IsImmutable(seen);
+
+    internal override bool IsNull(T value) => value is null || items(value) is null;
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull)
     {
@@ -152,6 +158,8 @@ internal sealed class EntryCodec<TKey, TValue>(KeyCodec<TKey> keys, Codec<TValue
 
     internal override KeyValuePair<TKey, TValue> Copy(KeyValuePair<TKey, TValue> value, int depth) =>
         new(value.Key, values.Copy(value.Value, depth));
+
+    internal override bool IsImmutable(HashSet<object> seen) => values.IsImmutable(seen);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => values.Describe(shapes);
 }

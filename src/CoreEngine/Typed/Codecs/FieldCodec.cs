@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Text;
 using System.Text.Json;
 using CoreEngine.Typed.Json;
@@ -26,7 +27,12 @@ internal abstract class FieldCodec<TOwner>(string name)
 
     internal abstract void Move(TOwner source, TOwner target);
 
-    internal abstract ShapeMember Describe(ShapeTable shapes);
+    internal abstract bool IsImmutable(HashSet<object> seen);
+
+    internal abstract bool IsNull(TOwner owner);
+
+    /// <param name="addsNull">The field stands for a struct that is nullable here.</param>
+    internal abstract ShapeMember Describe(ShapeTable shapes, bool addsNull = false);
 }
 
 /// <param name="label">The name in the source, for messages.</param>
@@ -66,9 +72,13 @@ internal sealed class FieldCodec<TOwner, T>(
 
     internal override void Move(TOwner source, TOwner target) => set(target, get(source));
 
-    internal override ShapeMember Describe(ShapeTable shapes)
+    internal override bool IsImmutable(HashSet<object> seen) => codec.IsImmutable(seen);
+
+    internal override bool IsNull(TOwner owner) => codec.IsNull(get(owner));
+
+    internal override ShapeMember Describe(ShapeTable shapes, bool addsNull = false)
     {
-        Shape shape = codec.Describe(shapes);
+        Shape shape = addsNull ? codec.Describe(shapes, allowsNull: true) : codec.Describe(shapes);
         string? text = shapes.Render(codec, shape, initial);
         return new(shape, IsComputed: false, IsRequired: text is null) { Initial = text };
     }

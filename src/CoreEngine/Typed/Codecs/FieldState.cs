@@ -16,12 +16,14 @@ internal sealed class FieldState<TMachine> : IStateJson
     private readonly ObjectCodec<TMachine> _codec;
     private readonly JsonElement _initial;
     private readonly Shape _stored;
+    private readonly bool _isImmutable;
 
     /// <summary>Call it before the first command, because it records the initial values.</summary>
     /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
     internal FieldState(TMachine machine, ObjectCodec<TMachine> codec)
     {
         (_machine, _codec) = (machine, codec);
+        _isImmutable = codec.Fields.TrueForAll(static it => it.IsImmutable([]));
         var json = new ArrayBufferWriter<byte>();
         if (JsonSink.Write(json, codec, machine, JsonUse.State) is { } loss)
         {
@@ -57,12 +59,19 @@ internal sealed class FieldState<TMachine> : IStateJson
 
     public bool KeepsReferences => false;
 
+    internal StoredForm Form { get; init; }
+
+    internal bool RestoresCopies { get; init; }
+
+    public object? Freeze(object? state) =>
+        _isImmutable && ReferenceEquals(state, _machine) ? _codec.CopyFields(_machine) : null;
+
     public bool IsOwn(ReadOnlySpan<byte> shape) => shape.SequenceEqual(ShapeBytes);
 
     public string? Write(object? state, IBufferWriter<byte> output, bool isOld, out string links)
     {
         links = "";
-        return JsonSink.Write(output, _codec, _machine, JsonUse.State);
+        return JsonSink.Write(output, _codec, (TMachine)state!, JsonUse.State);
     }
 
     public object? ReadBack(ReadOnlySpan<byte> json, string links, bool isOld) => _codec.Read(json, JsonUse.State);
@@ -77,20 +86,21 @@ internal sealed class FieldState<TMachine> : IStateJson
     /// <summary>Changes the state machine only once the whole snapshot has been read.</summary>
     public object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, string links)
     {
-        if (links is not "")
+        if (links is not "" && !RestoresCopies)
         {
             throw new InvalidDataException(
-                "The snapshot has shared arrays or JSON nodes, which a replicated class cannot restore. Run the "
-                + "release that wrote it, and let it store copies.");
-        }
-
-        if (migrations is not [] || !IsOwn(shape))
-        {
-            json = StateJson.Adapt(json, shape, _stored, _initial, migrations);
+                "The snapshot has members that share an array or a JSON node, and a replicated class would give each "
+                + "a copy. If no command depends on the sharing, set RestoresCopies in the [Replicated] attribute.");
         }
 
         try
         {
+            json = Form.ToJson(json);
+            if (migrations is not [] || !IsOwn(shape))
+            {
+                json = StateJson.Adapt(json, shape, _stored, _initial, migrations);
+            }
+
             TMachine restored = _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");
             _codec.Fields.ForEach(field => field.Move(restored, _machine));
             return _machine;

@@ -23,6 +23,8 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
 
     internal List<CaseCodec<T>> Cases { get; } = [];
 
+    internal ExtensionCodec<T>? Extension { get; set; }
+
     private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
 
     internal override void Write(JsonSink sink, T value)
@@ -71,6 +73,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             WriteFields(sink, value, Computed);
         }
 
+        Extension?.Write(sink, value, Fields);
         sink.Writer.WriteEndObject();
     }
 
@@ -97,16 +100,18 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     {
         T value = (create ?? throw new JsonException($"{typeof(T).Name} needs {Discriminator.Name} first."))();
         UInt128 seen = 0;
+        string? unknown = null;
+        Dictionary<string, JsonElement>? others = null;
         for (int next = 0; reader.Read() && reader.TokenType != JsonTokenType.EndObject;)
         {
             int index = IndexOf(ref reader, next);
             if (index < 0)
             {
-                SkipUnknown(ref reader, use);
+                unknown = ReadUnknown(ref reader, use, ref others) ?? unknown;
                 continue;
             }
 
-            if ((seen & (UInt128.One << index)) != 0)
+            if ((seen & (UInt128.One << index)) != 0 && use != JsonUse.OldCommand)
             {
                 throw new JsonException($"The member '{Fields[index].Name}' occurs twice.");
             }
@@ -116,12 +121,8 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             (seen, next) = (seen | (UInt128.One << index), index + 1);
         }
 
-        for (int index = 0; index < Fields.Count; index++)
-        {
-            value = (seen & (UInt128.One << index)) == 0 ? Fields[index].Initialize(value) : value;
-        }
-
-        return value;
+        value = InitializeMissing(value, seen, unknown);
+        return Extension is null ? value : Extension.Set(value, others);
     }
 
     internal override T Copy(T value, int depth)
@@ -143,11 +144,26 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             copy = field.Copy(value, copy, Deeper(depth));
         }
 
+        return Extension is null ? copy : Extension.Copy(value, copy);
+    }
+
+    /// <summary>A struct is a copy, so its own fields need not be read-only.</summary>
+    internal override bool IsImmutable(HashSet<object> seen) => !seen.Add(this) || (!hasIdentity && Extension is null
+        && Fields.TrueForAll(it => it.IsImmutable(seen)) && Cases.TrueForAll(it => it.IsImmutable(seen)));
+
+    internal override bool IsNull(T value) => Unwrapped?.IsNull(value) ?? value is null;
+
+    /// <summary>Returns an instance whose fields hold the same objects.</summary>
+    internal T CopyFields(T value)
+    {
+        T copy = create!();
+        Fields.ForEach(field => field.Move(value, copy));
         return copy;
     }
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
-        Unwrapped?.Describe(shapes).Shape ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
+        Unwrapped?.Describe(shapes, addsNull: allowsNull && typeof(T).IsValueType).Shape
+        ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
         {
             shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
             Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));
@@ -166,6 +182,9 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             field.Write(sink, value);
         }
     }
+
+    private static JsonException NoMember(string name) =>
+        new($"{typeof(T).Name} has no member {JsonText.Quote(name)}. If it was renamed, add [StoredAs].");
 
     private CaseCodec<T>? CaseOf(T value)
     {
@@ -197,16 +216,44 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
 
     private bool IsComputed(string name) => Computed.Exists(it => it.Name == name);
 
-    /// <summary>A cached reply may come from a later release.</summary>
-    private void SkipUnknown(ref Utf8JsonReader reader, JsonUse use)
+    /// <summary>A cached reply may come from a later release, and 0.2.0 ignored what a command's type lacked.</summary>
+    /// <returns>The name of a member that is dropped, or null.</returns>
+    private string? ReadUnknown(ref Utf8JsonReader reader, JsonUse use, ref Dictionary<string, JsonElement>? others)
     {
         string name = reader.GetString()!;
-        if (name == Discriminator.Name || (use != JsonUse.Reply && !IsComputed(name)))
+        if (IsComputed(name))
         {
-            throw new JsonException(
-                $"{typeof(T).Name} has no member {JsonText.Quote(name)}. If it was renamed, add [StoredAs].");
+            reader.Skip();
+            return null;
+        }
+
+        if (name != Discriminator.Name && use == JsonUse.Value && Extension is not null)
+        {
+            (others ??= [])[name] = JsonElement.ParseValue(ref reader);
+            return null;
+        }
+
+        // In a type with subclasses, the member may be another discriminator.
+        if (name == Discriminator.Name || !(use == JsonUse.Reply || (use == JsonUse.OldCommand && Cases is [])))
+        {
+            throw NoMember(name);
         }
 
         reader.Skip();
+        return name;
+    }
+
+    /// <param name="unknown">A member that was dropped. It may be a missing one under another name.</param>
+    private T InitializeMissing(T value, UInt128 seen, string? unknown)
+    {
+        for (int index = 0; index < Fields.Count; index++)
+        {
+            if ((seen & (UInt128.One << index)) == 0)
+            {
+                value = unknown is null ? Fields[index].Initialize(value) : throw NoMember(unknown);
+            }
+        }
+
+        return value;
     }
 }

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Globalization;
 using System.Numerics;
 using System.Text.Json;
@@ -48,6 +49,9 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>
         ReadOnlyMemory<byte> bytes => (T)(object)new ReadOnlyMemory<byte>(bytes.ToArray()),
         _ => value,
     };
+
+    internal override bool IsImmutable(HashSet<object> seen) =>
+        typeof(T) != typeof(byte[]) && typeof(T) != typeof(ReadOnlyMemory<byte>);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         shapes.Get(this, typeof(T).Name, allowsNull, static _ => { });
@@ -99,6 +103,11 @@ internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
     {
         if (value is { } present)
         {
+            if (inner is ObjectCodec<T> && inner.IsNull(present))
+            {
+                sink.Lose("has a struct whose only field is null, and would be read back as null.");
+            }
+
             inner.Write(sink, present);
             return;
         }
@@ -110,6 +119,8 @@ internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
         reader.TokenType == JsonTokenType.Null ? null : inner.Read(ref reader, use);
 
     internal override T? Copy(T? value, int depth) => value is { } present ? inner.Copy(present, depth) : null;
+
+    internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => inner.Describe(shapes, true);
 }
@@ -130,11 +141,13 @@ internal sealed class NotNullCodec<T>(Codec<T> inner) : Codec<T>
     }
 
     internal override T Read(ref Utf8JsonReader reader, JsonUse use) =>
-        reader.TokenType == JsonTokenType.Null && use == JsonUse.Command
+        reader.TokenType == JsonTokenType.Null && use is JsonUse.Command or JsonUse.OldCommand
             ? throw new JsonException("The value is null, but is not declared nullable.")
             : inner.Read(ref reader, use);
 
     internal override T Copy(T value, int depth) => inner.Copy(value, depth);
+
+    internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         inner.Describe(shapes, allowsNull: shapes.Use != JsonUse.Command);

@@ -18,6 +18,9 @@ internal interface IStateJson
 
     bool KeepsReferences { get; }
 
+    /// <summary>Returns a state that later commands cannot change, or null if that would need a deep copy.</summary>
+    object? Freeze(object? state) => null;
+
     /// <summary>Whether a stored shape is this release's.</summary>
     bool IsOwn(ReadOnlySpan<byte> shape);
 

@@ -21,6 +21,9 @@ internal enum JsonUse
 
     /// <summary>Like a command, but outside a state machine, so no log must replay as in earlier releases.</summary>
     Value,
+
+    /// <summary>A command that a JSON context read before strict mode, when it ignored unknown members.</summary>
+    OldCommand,
 }
 
 /// <summary>The application's JSON contract for a type, changed so that it reads back all that it writes.</summary>

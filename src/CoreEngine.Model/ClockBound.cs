@@ -6,12 +6,12 @@ namespace CoreEngine.Model;
 /// <remarks>A lease holder assumes the longest possible elapsed time, and its successor the shortest. The engine uses a
 /// clock that keeps running while the system is suspended.</remarks>
 /// <param name="DriftPartsPerMillion">The clock's rate is within this of the true one; at least 0, below
-/// <see cref="DriftMax"/>.</param>
+/// 100,000.</param>
 /// <param name="GranularityNs">The fixed error of a reading, in nanoseconds. Not negative.</param>
 public readonly record struct ClockBound(int DriftPartsPerMillion, long GranularityNs)
 {
     /// <summary>The exclusive upper limit of the drift, in parts per million.</summary>
-    public const int DriftMax = 100_000;
+    internal const int DriftMax = 100_000;
 
     private const long Million = 1_000_000;
 
@@ -20,10 +20,10 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
     public static ClockBound Default { get; } = new(84_334, 1_000);
 
     /// <summary>True when both numbers are within their ranges.</summary>
-    public bool IsSound => DriftPartsPerMillion is >= 0 and < DriftMax && GranularityNs >= 0;
+    internal bool IsSound => DriftPartsPerMillion is >= 0 and < DriftMax && GranularityNs >= 0;
 
     /// <summary>Returns the longest real duration for a measured one, in nanoseconds.</summary>
-    public long ElapsedMax(long measuredNs)
+    internal long ElapsedMax(long measuredNs)
     {
         Invariant.Holds(IsSound);
         Int128 scaled = (Int128)long.Max(measuredNs, 0) * Million;
@@ -31,7 +31,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
     }
 
     /// <summary>Returns the shortest real duration for a measured one, in nanoseconds.</summary>
-    public long ElapsedMin(long measuredNs)
+    internal long ElapsedMin(long measuredNs)
     {
         Invariant.Holds(IsSound);
         Int128 least = ((Int128)long.Max(measuredNs, 0) * Million / (Million + DriftPartsPerMillion)) - GranularityNs;
@@ -39,7 +39,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
     }
 
     /// <summary>Returns the clock reading before which the duration has certainly not elapsed.</summary>
-    public long SurelyWithin(long fromNs, long durationNs)
+    internal long SurelyWithin(long fromNs, long durationNs)
     {
         Invariant.Holds(IsSound);
         Int128 measured = (Int128)long.Max(durationNs - GranularityNs, 0) * (Million - DriftPartsPerMillion) / Million;
@@ -47,7 +47,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
     }
 
     /// <summary>Returns the clock reading at which the duration has certainly elapsed.</summary>
-    public long SurelyOver(long fromNs, long durationNs)
+    internal long SurelyOver(long fromNs, long durationNs)
     {
         Invariant.Holds(IsSound);
         Int128 scaled = ((Int128)durationNs + GranularityNs) * (Million + DriftPartsPerMillion);

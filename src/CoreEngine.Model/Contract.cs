@@ -5,7 +5,7 @@ using System.Text;
 namespace CoreEngine.Model;
 
 /// <summary>Which faults of a replica the group survives.</summary>
-public enum FaultModel : byte
+internal enum FaultModel : byte
 {
     /// <summary>Replicas may crash and restart from their disks, but are not malicious.</summary>
     CrashRecovery = 1,
@@ -15,7 +15,7 @@ public enum FaultModel : byte
 }
 
 /// <summary>The assumptions about storage.</summary>
-public enum StorageModel : byte
+internal enum StorageModel : byte
 {
     /// <summary>Synced data survives a crash; unsynced data may be lost or torn. Corruption is detected by checksums
     /// and repaired from peers. A failed fsync stops the shard.</summary>
@@ -23,14 +23,14 @@ public enum StorageModel : byte
 }
 
 /// <summary>The assumptions about the network.</summary>
-public enum NetworkModel : byte
+internal enum NetworkModel : byte
 {
     /// <summary>Messages may be delayed, lost, duplicated, reordered or corrupted, but not forged.</summary>
     FairLoss = 1,
 }
 
 /// <summary>The assumptions about time.</summary>
-public enum TimingModel : byte
+internal enum TimingModel : byte
 {
     /// <summary>Safety does not depend on clocks. Progress requires that delays are eventually bounded.</summary>
     PartialSynchrony = 1,
@@ -54,7 +54,7 @@ public enum QuorumRule : byte
 }
 
 /// <summary>How a replica gains the right to append.</summary>
-public enum AuthorityRegime : byte
+internal enum AuthorityRegime : byte
 {
     /// <summary>The one leader that a quorum elected for the term; older terms are refused everywhere.</summary>
     ElectedTerm = 1,
@@ -79,43 +79,43 @@ public sealed record Contract
     private static readonly ClockBound EncodedDefaultClock = new(1_000, 1_000);
 
     /// <summary>Which faults are survived.</summary>
-    public FaultModel Faults { get; init; } = FaultModel.CrashRecovery;
+    internal FaultModel Faults { get; init; } = FaultModel.CrashRecovery;
 
     /// <summary>The assumptions about storage.</summary>
-    public StorageModel Storage { get; init; } = StorageModel.SyncedStays;
+    internal StorageModel Storage { get; init; } = StorageModel.SyncedStays;
 
     /// <summary>The assumptions about the network.</summary>
-    public NetworkModel Network { get; init; } = NetworkModel.FairLoss;
+    internal NetworkModel Network { get; init; } = NetworkModel.FairLoss;
 
     /// <summary>The assumptions about time.</summary>
-    public TimingModel Timing { get; init; } = TimingModel.PartialSynchrony;
+    internal TimingModel Timing { get; init; } = TimingModel.PartialSynchrony;
 
     /// <summary>Which sets of voters decide.</summary>
     public QuorumRule Quorum { get; init; } = QuorumRule.Majority;
 
     /// <summary>How a replica gains the right to append.</summary>
-    public AuthorityRegime Authority { get; init; } = AuthorityRegime.ElectedTerm;
+    internal AuthorityRegime Authority { get; init; } = AuthorityRegime.ElectedTerm;
 
     /// <summary>Where an entry is stored when it is acknowledged.</summary>
     public Durability Durability { get; init; } = Durability.QuorumDurable;
 
     /// <summary>The failures that the storage survives.</summary>
-    public MediumClass Medium { get; init; } = MediumClass.Power;
+    internal MediumClass Medium { get; init; } = MediumClass.Power;
 
     /// <summary>Whether uncommitted entries may be applied. The engine never does this.</summary>
-    public bool ApplyBeyondCommit { get; init; }
+    internal bool ApplyBeyondCommit { get; init; }
 
     /// <summary>How long an entry serves as a lease, in nanoseconds; 0 without leases.</summary>
-    public long LeaseNs { get; init; }
+    internal long LeaseNs { get; init; }
 
     /// <summary>The clock error that leases tolerate.</summary>
-    public ClockBound Clock { get; init; } = ClockBound.Default;
+    internal ClockBound Clock { get; init; } = ClockBound.Default;
 
     /// <summary>The contract of a Raft group as the engine opens it: quorum/power.</summary>
-    public static Contract Raft { get; } = new();
+    internal static Contract Raft { get; } = new();
 
     /// <summary>The contract of a HotStuff group.</summary>
-    public static Contract HotStuff { get; } = new()
+    internal static Contract HotStuff { get; } = new()
     {
         Faults = FaultModel.Byzantine,
         Quorum = QuorumRule.Supermajority,
@@ -132,26 +132,11 @@ public sealed record Contract
             + (Zones.Commit == 1 ? "; losing a zone prevents elections and can lose committed entries)" : ")");
 
     /// <summary>The same contract with leases.</summary>
-    public Contract WithLease(long durationNs, ClockBound clock)
+    internal Contract WithLease(long durationNs, ClockBound clock)
     {
         Invariant.Holds(durationNs > 0);
         Invariant.Holds(clock.IsSound);
         return this with { Timing = TimingModel.BoundedDrift, LeaseNs = durationNs, Clock = clock };
-    }
-
-    /// <summary>Returns the number of voters in a quorum.</summary>
-    /// <param name="voters">Voters of the configuration, at least one.</param>
-    /// <exception cref="InvalidOperationException">The rule is a grid, whose quorums have no fixed size.</exception>
-    public int QuorumSize(int voters)
-    {
-        if (Quorum == QuorumRule.Grid)
-        {
-            throw new InvalidOperationException("A grid's quorums depend on the voters' zones. See Group.Members.");
-        }
-
-        Invariant.Holds(voters > 0);
-        Invariant.Holds(Quorum is QuorumRule.Majority or QuorumRule.Supermajority);
-        return Quorum == QuorumRule.Majority ? (voters / 2) + 1 : voters - ((voters - 1) / 3);
     }
 
     /// <summary>A nonzero 64-bit hash (from SHA-256) of the contract, which every certificate carries.</summary>

@@ -1,14 +1,12 @@
 using System;
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Numerics;
 
 namespace CoreEngine.Model;
 
 /// <summary>The Castagnoli checksum (RFC 3720, appendix B.4), used for all pages, records and frames.</summary>
 /// <remarks>Pure; uses the processor's instruction where there is one. Same result on every machine.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Crc32C
+internal static class Crc32C
 {
     /// <summary>Bytes of one of the three lanes: together nearly a page.</summary>
     private const int LaneBytes = 1360;

@@ -9,14 +9,14 @@ namespace CoreEngine.Model;
 public readonly record struct Dot(ulong Value) : IComparable<Dot>
 {
     /// <summary>Bits of the sequence.</summary>
-    public const int SequenceBits = 48;
+    internal const int SequenceBits = 48;
 
     /// <summary>The greatest sequence.</summary>
-    public const ulong SequenceMax = (1UL << SequenceBits) - 1;
+    internal const ulong SequenceMax = (1UL << SequenceBits) - 1;
 
     /// <summary>The dot of an actor at a sequence.</summary>
     /// <param name="actor">The actor ID. Actor 0 is the control group.</param>
-    /// <param name="sequence">From 1 to <see cref="SequenceMax"/>.</param>
+    /// <param name="sequence">From 1.</param>
     public Dot(int actor, ulong sequence)
         : this(((ulong)(ushort)actor << SequenceBits) | sequence)
     {

@@ -14,7 +14,7 @@ public enum Durability : byte
 }
 
 /// <summary>The failures that stored data survives, from weakest to strongest.</summary>
-public enum MediumClass : byte
+internal enum MediumClass : byte
 {
     /// <summary>Data is lost when the process exits.</summary>
     Process = 0,

@@ -9,7 +9,7 @@ namespace CoreEngine.Model;
 /// Level 7 packs deleted documents' names. Level 8 adds a group's secret and logs steps of the clock. A build refuses
 /// to open a group whose level it does not support.
 /// </remarks>
-public static class FeatureLevels
+internal static class FeatureLevels
 {
     /// <summary>The oldest level that this build supports.</summary>
     public const int Oldest = 1;

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace CoreEngine.Model;
 
 /// <summary>The five log indexes that describe a replica's progress.</summary>
@@ -31,24 +29,20 @@ public readonly record struct FrontierValues(
     ulong Appended, ulong Durable, ulong Applied, ulong Committed, ulong Trimmed);
 
 /// <summary>Reports that the log has been appended up to <see cref="Index"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct AppendTicket(ulong Index);
+internal readonly record struct AppendTicket(ulong Index);
 
 /// <summary>Reports that the log has been fsynced up to <see cref="Index"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct SyncCompletion(ulong Index);
+internal readonly record struct SyncCompletion(ulong Index);
 
 /// <summary>Reports that the state machine has applied all entries up to <see cref="Index"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ApplyResult(ulong Index);
+internal readonly record struct ApplyResult(ulong Index);
 
 /// <summary>A replica's five frontiers, whose invariants are asserted on every change.</summary>
 /// <remarks>
 /// Committed and Trimmed advance only with a certificate, and the others only with a typed completion. Not thread-safe:
 /// the shard's thread owns it.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Frontiers
+internal sealed class Frontiers
 {
     /// <summary>The current values.</summary>
     public FrontierValues Values { get; private set; }

@@ -1,13 +1,11 @@
 using System;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
 namespace CoreEngine.Model;
 
 /// <summary>Assertions about internal state, also in release builds. External input is validated instead.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Invariant
+internal static class Invariant
 {
     /// <summary>Stops the group or shard, but not the process, if <paramref name="condition"/> is false.</summary>
     /// <exception cref="InvariantException">The condition is false: a bug of the engine.</exception>
@@ -27,7 +25,8 @@ public static class Invariant
 }
 
 /// <summary>An internal invariant failed, which is a bug in the engine. The affected group is faulted.</summary>
-public sealed class InvariantException : Exception
+[SuppressMessage("Design", "CA1064", Justification = "applications report it, and cannot handle it")]
+internal sealed class InvariantException : Exception
 {
     /// <summary>Creates the exception without a message.</summary>
     public InvariantException()

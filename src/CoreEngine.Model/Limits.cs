@@ -3,7 +3,7 @@ using System.ComponentModel;
 namespace CoreEngine.Model;
 
 /// <summary>The engine's fixed limits.</summary>
-public static class Limits
+internal static class Limits
 {
     /// <summary>The maximum number of members in a group, including learners.</summary>
     public const int ReplicasMax = 64;

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.Numerics;
 
 namespace CoreEngine.Model;
 
 /// <summary>The checksum of several records: over their own checksums, in order.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RecordChain
+internal static class RecordChain
 {
     /// <summary>Extends the checksum by one record.</summary>
     /// <param name="checksum">The checksum so far; 0 to start.</param>

@@ -1,13 +1,11 @@
 using System;
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Numerics;
 
 namespace CoreEngine.Model;
 
 /// <summary>The type of a log record.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum RecordType : byte
+internal enum RecordType : byte
 {
     /// <summary>A log entry, such as an application command or a leader's no-op entry.</summary>
     Entry = 1,
@@ -78,8 +76,7 @@ public enum RecordType : byte
 /// <param name="Checksum">CRC-32C of header and body.</param>
 /// <param name="Index">The log index.</param>
 /// <param name="Term">The term.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct RecordHeader(
+internal readonly record struct RecordHeader(
     int BodyLength, RecordType Type, byte Codec, ushort Flags, uint Group, uint Checksum, ulong Index, ulong Term)
 {
     /// <summary>Bytes of a header.</summary>

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace CoreEngine.Model;
 
 /// <summary>The kinds of <see cref="RecordType.Repair"/> record.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RepairFlags
+internal static class RepairFlags
 {
     /// <summary>Copies of lost entries follow in the same append. The index and term fields hold their range.</summary>
     public const ushort Copies = 0;

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Collections.Generic;
-using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
@@ -14,8 +13,7 @@ namespace CoreEngine.Simulation;
 /// A state machine that records every command and its index, so that checkers can compare replicas.
 /// </summary>
 /// <remarks>Commands are eight bytes; the reply is how many were applied before.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class JournalMachine : IKeyedMachine
+internal sealed class JournalMachine : IKeyedMachine
 {
     /// <summary>Values with these upper 32 bits get a reply that exceeds the limit.</summary>
     internal const ulong OversizedValues = 0xB16_0000_0000;

@@ -49,7 +49,7 @@ public sealed record BackupItem(string Name, uint Id, bool IsDocument, ulong Ind
 {
     /// <summary>The number of groups that an <see cref="IGroupOwner"/> saved under this name, or 0. A sharded store
     /// saves its map and one group for each range.</summary>
-    public int OwnedGroups { get; init; }
+    internal int OwnedGroups { get; init; }
 }
 
 /// <summary>A backup could not be taken, is invalid, or does not fit the replica to be restored.</summary>

@@ -1,5 +1,4 @@
 using System;
-using System.ComponentModel;
 using System.Threading;
 using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
@@ -46,8 +45,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
     }
 
     /// <summary>For the sharded store: whether a text has dropped the position of any store.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool HasDroppedStore
+    internal bool HasDroppedStore
     {
         get
         {
@@ -168,8 +166,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
     /// <summary>For the sharded store: records the position and guarantee of a result.</summary>
     /// <param name="position">The ID and a term of the store's map group, with a store timestamp as the index.</param>
     /// <param name="given">The result's guarantee.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void ObserveStore(in SessionToken position, in Guarantee given)
+    internal void ObserveStore(in SessionToken position, in Guarantee given)
     {
         lock (_lock)
         {
@@ -184,8 +181,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
     /// <param name="history">That group's history. A position from an earlier one is returned, so that the store can
     /// refuse it, and is left out of the text.</param>
     /// <param name="position">The latest position given to <see cref="ObserveStore"/>.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool TryGetStorePosition(uint store, ulong history, out SessionToken position)
+    internal bool TryGetStorePosition(uint store, ulong history, out SessionToken position)
     {
         lock (_lock)
         {

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
@@ -93,7 +92,7 @@ public sealed partial class Engine : IAsyncDisposable
     public string Recovery => _host.RecoveryText;
 
     /// <summary>A readable summary of background checksum verification and repairs since startup.</summary>
-    public string Scrub => _host.ScrubText;
+    internal string Scrub => _host.ScrubText;
 
     /// <summary>A readable description of the disk and network backends in use.</summary>
     public string Backends => _host.Backends;
@@ -102,7 +101,7 @@ public sealed partial class Engine : IAsyncDisposable
     public EngineFault? Fault => _host.Fault;
 
     /// <summary>Whether <see cref="DisposeAsync"/> has begun to close the engine.</summary>
-    public bool IsDisposed => _host.IsDisposed;
+    internal bool IsDisposed => _host.IsDisposed;
 
     /// <summary>The groups that were opened and not closed, including faulted ones, in order of ID.</summary>
     public IReadOnlyList<Group> Groups =>
@@ -285,8 +284,7 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>Includes a component in backups and in changes of the cluster's replicas.</summary>
     /// <returns>Disposing it ends the registration.</returns>
     /// <exception cref="ArgumentException">The name is empty, longer than 64 bytes or already registered.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public IDisposable Register(IGroupOwner owner)
+    internal IDisposable Register(IGroupOwner owner)
     {
         ArgumentNullException.ThrowIfNull(owner);
         OptionsCheck.Require(

@@ -38,7 +38,7 @@ public sealed record EngineOptions
     internal bool IsAdvertiseDerived { get; init; }
 
     /// <summary>This replica's <see cref="Member.Zone"/>, such as <c>eu-west/a</c>. The default is null.</summary>
-    /// <remarks>Raft groups store it once all their members support <see cref="FeatureLevels.Zones"/>. Null leaves a
+    /// <remarks>Raft groups store it once all their members support feature level 6. Null leaves a
     /// stored zone unchanged.</remarks>
     public string? Zone { get; init; }
 
@@ -338,7 +338,7 @@ public sealed record GroupOptions
     /// HotStuff it means 4,194,304 for a typed state machine and 16,384 for others.
     /// Replies are cached up to 64 bytes per key of this limit. Memory follows use.</summary>
     /// <remarks>Set it on all replicas. A Raft group keeps the largest value of any replica that has proposed a key. It
-    /// needs <see cref="FeatureLevels.KeyExpiry"/> above 16,384, and <see cref="FeatureLevels.Releases"/> above
+    /// needs feature level 4 above 16,384, and level 5 above
     /// 2,097,152. In a HotStuff group the value is permanent, and replicas with another value are ignored.</remarks>
     public int MaxIdempotencyKeys { get; init; }
 

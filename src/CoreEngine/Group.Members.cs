@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -67,8 +66,7 @@ public sealed partial class Group
     /// <param name="bytes">The most that will be allocated. Less than 1 MiB is always granted.</param>
     /// <returns>Null if there is no space. Otherwise dispose it once the memory is allocated.</returns>
     /// <exception cref="ArgumentOutOfRangeException">The size is negative.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public IDisposable? TryReserveMemory(long bytes)
+    internal IDisposable? TryReserveMemory(long bytes)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(bytes);
         var reservation = new HeapBudget.Reservation(_runtime.Context.EngineOptions.Budget);
@@ -105,7 +103,7 @@ public sealed partial class Group
 
     /// <summary>Whether this replica was a member and has been removed. Unlike <see cref="Membership.IsRemoved"/>, it
     /// is false while a new replica catches up.</summary>
-    public bool HasLeft => _runtime.Context.HasLeft;
+    internal bool HasLeft => _runtime.Context.HasLeft;
 
     /// <summary>The group's feature level. It rises only if all members support the new level, and never
     /// falls.</summary>
@@ -113,12 +111,12 @@ public sealed partial class Group
 
     /// <summary>The history of the oldest state that this replica has loaded since it opened the group. It is below
     /// <see cref="History"/> if the replica has carried state through a restore or a forced recovery since.</summary>
-    public ulong OldestHistory =>
+    internal ulong OldestHistory =>
         _runtime.Context.OldestTerm is not 0 and var term ? HistoryTerms.IdOf(term) : History;
 
     /// <summary>Whether the group may replace one that a restore or a forced recovery has lost, wholly or in part. It
     /// is true in the first run of a restored replica, and in a cluster that has ever had a forced recovery.</summary>
-    public bool FollowsRecovery => _runtime.Configuration.ForcedEpoch != 0
+    internal bool FollowsRecovery => _runtime.Configuration.ForcedEpoch != 0
         || _runtime.Context.Shard.Roster is { WasRestored: true } or { WasForced: true };
 
     /// <summary>Waits until this replica knows a leader, and returns its replica ID.</summary>
@@ -241,7 +239,7 @@ public sealed partial class Group
     /// <param name="cancellationToken">Stops the wait, not the recovery.</param>
     /// <returns>The outcome. It is Refused if this replica leads, hears a leader or is no member with data.</returns>
     /// <exception cref="ArgumentException"><paramref name="acceptDataLoss"/> is false.</exception>
-    public Task<MembershipOutcome> ForceRecoverAsync(
+    internal Task<MembershipOutcome> ForceRecoverAsync(
         bool acceptDataLoss, CancellationToken cancellationToken = default)
     {
         if (!acceptDataLoss)

@@ -94,7 +94,7 @@ public sealed partial class Group
     }).ToString();
 
     /// <summary>This replica's appended, durable, applied, committed and trimmed indexes.</summary>
-    public FrontierValues Frontiers => _runtime.View.Read().Frontiers;
+    internal FrontierValues Frontiers => _runtime.View.Read().Frontiers;
 
     /// <summary>The <see cref="LineCoordinate.History"/> of the newest term that this replica knows. It is current once
     /// the replica has found a leader, but the state may still be catching up.</summary>
@@ -121,7 +121,7 @@ public sealed partial class Group
         ProposeAsync(command, default, cancellationToken);
 
     /// <summary>Proposes a command and waits for its outcome. A follower forwards it to the leader.</summary>
-    /// <param name="command">Copied before the call returns; at most <see cref="Limits.EntryBytesMax"/> bytes.</param>
+    /// <param name="command">Copied before the call returns; at most 512 KiB.</param>
     /// <param name="reply">Receives the state machine's reply. Do not use it until the call completes.</param>
     /// <param name="cancellationToken">Stops the wait, not the proposal: it may still commit.</param>
     /// <returns>The receipt; always check <see cref="Receipt.Outcome"/>. Await the task only once.</returns>
@@ -446,15 +446,6 @@ public sealed partial class Group
         {
             IncludesRejected = includeRejected,
         };
-
-    /// <summary>Returns whether this replica's log still has all entries after an index.</summary>
-    /// <param name="index">The last index that the caller has.</param>
-    /// <param name="refusal"><see cref="RefusalCode.BelowTrim"/> if those entries have been trimmed.</param>
-    public bool CanReplayFrom(ulong index, out Refusal refusal)
-    {
-        refusal = TrimBoundary.Validate(index, Frontiers.Trimmed);
-        return refusal.Code == RefusalCode.None;
-    }
 
     /// <summary>A small table may grow, and so may that of group 0, whose document changes were checked. Only a
     /// keyed command frees expired keys, so one passes each second.</summary>

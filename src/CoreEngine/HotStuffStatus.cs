@@ -1,4 +1,3 @@
-
 namespace CoreEngine;
 
 /// <summary>The status of a HotStuff group on this replica.</summary>
@@ -25,11 +24,11 @@ public readonly record struct HotStuffStatus
     public int RemainingFaults { get; init; }
 
     /// <summary>The messages dropped since the group was opened.</summary>
-    public DroppedMessages Dropped { get; init; }
+    internal DroppedMessages Dropped { get; init; }
 }
 
 /// <summary>Counts of dropped messages, by reason.</summary>
-public readonly record struct DroppedMessages
+internal readonly record struct DroppedMessages
 {
     /// <summary>The message could not be decoded, broke a protocol rule or came with other group settings.</summary>
     public long Malformed { get; init; }

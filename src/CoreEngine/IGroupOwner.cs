@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.ComponentModel;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -7,8 +6,7 @@ namespace CoreEngine;
 
 /// <summary>A component that creates and places groups of its own, such as a sharded store. The engine leaves those
 /// groups to it in operations on the whole cluster. See <see cref="Engine.Register"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IGroupOwner
+internal interface IGroupOwner
 {
     /// <summary>The component's permanent name, equal on all replicas.</summary>
     string Name { get; }

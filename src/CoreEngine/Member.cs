@@ -31,8 +31,7 @@ public sealed record Member
 
     /// <summary>The member's zone, such as <c>eu-west/a</c>, or null. The part before the slash is its region. In a
     /// change, null keeps the current zone and an empty string removes it.</summary>
-    /// <remarks>A zone has up to 64 printable ASCII characters, without spaces. It needs
-    /// <see cref="FeatureLevels.Zones"/>.</remarks>
+    /// <remarks>A zone has up to 64 printable ASCII characters, without spaces. It needs feature level 6.</remarks>
     public string? Zone { get; init; }
 
     /// <summary>The host name or IP address, with the port, at which other replicas reach it. Null keeps the current

@@ -51,7 +51,7 @@ public sealed record Peer
 
     /// <summary>Parses an address as <see cref="Parse"/> does, without resolving it.</summary>
     /// <returns>Whether the text is valid.</returns>
-    public static bool TryParseEndPoint(string? text, [NotNullWhen(true)] out EndPoint? endPoint) =>
+    internal static bool TryParseEndPoint(string? text, [NotNullWhen(true)] out EndPoint? endPoint) =>
         PeerAddress.TryParse(text, out endPoint);
 
     /// <summary>Returns the replica ID and the IP address.</summary>

@@ -6,7 +6,7 @@ using CoreEngine.Model.Guarantees;
 namespace CoreEngine;
 
 /// <summary>The kinds of <see cref="Read"/>.</summary>
-public enum ReadLevel : byte
+internal enum ReadLevel : byte
 {
     /// <summary>See <see cref="Read.Linearizable"/>.</summary>
     Linearizable = 0,
@@ -58,17 +58,17 @@ public readonly record struct Read
     public static Read Lease => new(ReadLevel.Lease, 0);
 
     /// <summary>The kind.</summary>
-    public ReadLevel Level { get; }
+    internal ReadLevel Level { get; }
 
     /// <summary>The level's bound on the age, as given to <see cref="Stale(TimeSpan)"/>, or null.</summary>
-    public TimeSpan? MaxAge => MaxAgeNs == 0 ? null : SpanOf(MaxAgeNs);
+    internal TimeSpan? MaxAge => MaxAgeNs == 0 ? null : SpanOf(MaxAgeNs);
 
     /// <summary>The time given to <see cref="Within"/>, or null.</summary>
     public TimeSpan? Timeout => TimeoutNs == 0 ? null : SpanOf((ulong)TimeoutNs);
 
     /// <summary>The age given to <see cref="OrStale"/>, <see cref="TimeSpan.MaxValue"/> after <see cref="OrLocal"/>, or
     /// null without a fallback.</summary>
-    public TimeSpan? FallbackAge =>
+    internal TimeSpan? FallbackAge =>
         FallbackAgeNs == 0 ? null : FallbackAgeNs == Recency.AnyAge ? TimeSpan.MaxValue : SpanOf(FallbackAgeNs);
 
     /// <summary>Nanoseconds, entries or an index, by kind.</summary>

@@ -112,7 +112,7 @@ public readonly record struct Receipt
     }
 
     /// <summary>How retries are deduplicated. None without a session or key.</summary>
-    public Idempotence Idempotence
+    internal Idempotence Idempotence
     {
         get => Idempotence.Idem(_keys, _retentionSeconds);
         init
@@ -154,7 +154,7 @@ public readonly record struct Receipt
     public Durability Durability { get; init; }
 
     /// <summary>The failures that this storage survives.</summary>
-    public MediumClass Medium { get; init; }
+    internal MediumClass Medium { get; init; }
 
     /// <summary>The sequence within its session; 0 outside of one.</summary>
     public ulong Sequence { get; init; }
@@ -165,7 +165,7 @@ public readonly record struct Receipt
     /// <summary>Whether the command took effect but its reply is no longer available.</summary>
     public bool IsReplyEvicted { get; init; }
 
-    /// <summary>The command took effect, but its reply exceeded <see cref="Limits.ReplyBytesMax"/> and was discarded.
+    /// <summary>The command took effect, but its reply exceeded 64 KiB and was discarded.
     /// <see cref="IsReplyEvicted"/> is set too, and is all that a repeat reports. Fetch large results with a
     /// query.</summary>
     public bool IsReplyTooLarge { get; init; }

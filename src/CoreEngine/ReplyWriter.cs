@@ -22,7 +22,7 @@ public readonly ref struct ReplyWriter
     /// Sets the reply of one entry. Entries without a call get an empty reply. A second call for an entry replaces its
     /// reply. Calls are fastest in the order of the entries.
     /// </summary>
-    /// <param name="bytes">Copied. A reply of more than <see cref="Limits.ReplyBytesMax"/> bytes is discarded: the
+    /// <param name="bytes">Copied. A reply of more than 64 KiB is discarded: the
     /// command is still committed, and its receipt has <see cref="Receipt.IsReplyTooLarge"/> set.</param>
     public void Reply(in CommittedEntry entry, ReadOnlySpan<byte> bytes)
     {

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace CoreEngine;
 
 /// <summary>The state with which one group of an <see cref="IGroupOwner"/> starts after a restore.</summary>
@@ -7,5 +5,4 @@ namespace CoreEngine;
 /// <param name="State">Writes what <see cref="IStateMachine.RestoreAsync"/> will read. It is called at most once,
 /// before the next group is requested, and is not disposed.</param>
 /// <param name="Digest">The <see cref="IStateMachine.StateDigest"/> after reading it.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SavedGroup(uint Id, ISnapshot State, ulong Digest);
+internal sealed record SavedGroup(uint Id, ISnapshot State, ulong Digest);

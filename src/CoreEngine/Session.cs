@@ -33,7 +33,7 @@ public sealed record SessionOptions
 
 /// <summary>A client session whose commands take effect exactly once across leader changes and restarts.</summary>
 /// <remarks>
-/// The group remembers the last <see cref="Limits.SessionWindow"/> sequences, which also limits the proposals in
+/// The group remembers the last 256 sequences, which also limits the proposals in
 /// flight. Use one handle per session at a time. All members are thread-safe. If a handle is not disposed, its session
 /// expires after garbage collection. Awaiting and cancellation work as for <see cref="Group"/>.
 /// </remarks>
@@ -120,7 +120,7 @@ public sealed class Session : IAsyncDisposable
 
     /// <summary>Proposes a command with the next sequence, and retries until it is decided or
     /// <see cref="EngineOptions.ProposalTimeout"/> has passed.</summary>
-    /// <param name="command">Copied before the call returns; at most <see cref="Limits.EntryBytesMax"/> bytes.</param>
+    /// <param name="command">Copied before the call returns; at most 512 KiB.</param>
     /// <param name="reply">Receives the state machine's reply.</param>
     /// <param name="cancellationToken">Stops waiting and retrying. The command may still take effect once.</param>
     /// <returns>

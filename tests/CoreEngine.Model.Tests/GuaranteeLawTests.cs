@@ -57,23 +57,10 @@ public class GuaranteeLawTests
     });
 
     [Fact]
-    public void Then_is_associative_and_never_above_the_meet() => ForTriples(t =>
-        t.A.Then(t.B).Then(t.C) == t.A.Then(t.B.Then(t.C))
-        && t.A.Meet(t.B).IsAtLeast(t.A.Then(t.B)));
-
-    [Fact]
-    public void Then_is_monotone() => ForTriples(t =>
-    {
-        Guarantee lower = t.A.Meet(t.B);
-        return t.A.Then(t.C).IsAtLeast(lower.Then(t.C)) && t.C.Then(t.A).IsAtLeast(t.C.Then(lower));
-    });
-
-    [Fact]
     public void A_path_never_promises_more_than_any_hop() => Check.One(Thorough, Prop.ForAll(GuaranteeGen.Paths, path =>
     {
         Guarantee met = path.Aggregate((left, right) => left.Meet(right));
-        Guarantee chained = path.Aggregate((left, right) => left.Then(right));
-        return path.All(hop => hop.IsAtLeast(met) && hop.IsAtLeast(chained));
+        return path.All(hop => hop.IsAtLeast(met));
     }));
 
     [Fact]

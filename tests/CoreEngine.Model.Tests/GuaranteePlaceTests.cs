@@ -15,7 +15,6 @@ public class GuaranteePlaceTests
         Assert.Equal(32, Marshal.SizeOf<Guarantee>());
         Assert.Equal(Guarantee.Bottom, default);
         Assert.Equal("⟨Object, None, Fractured, None, None, Unauth⟩", Guarantee.Bottom.ToString());
-        Assert.NotEqual(Guarantee.Bottom, Guarantee.Floor);
     }
 
     [Fact]
@@ -35,7 +34,6 @@ public class GuaranteePlaceTests
             Guarantee.StaleRead(Recency.AnyVersions, 5_000_000).ToString());
         Assert.Equal(
             "⟨Range, MW+WFR, SER, BS(K=3), None, Unauth⟩", Guarantee.StaleRead(3, Recency.AnyAge).ToString());
-        Assert.Equal("⟨Object, None, Fractured, EO, None, Unauth⟩", Guarantee.Floor.ToString());
     }
 
     [Fact]
@@ -43,8 +41,6 @@ public class GuaranteePlaceTests
     {
         Assert.True(Guarantee.LinearizableRead.IsAtLeast(Guarantee.LocalRead));
         Assert.False(Guarantee.LocalRead.IsAtLeast(Guarantee.LinearizableRead));
-        Assert.True(Guarantee.LocalRead.IsAtLeast(Guarantee.Floor));
-        Assert.False(Guarantee.Floor.IsAtLeast(Guarantee.LocalRead));
         Assert.Equal(Guarantee.LocalRead, Guarantee.CommittedLine.Meet(Guarantee.LocalRead));
         Assert.True(Guarantee.LinearizableRead.IsAtLeast(Guarantee.LeaseRead));
         Assert.False(Guarantee.LeaseRead.IsAtLeast(Guarantee.LinearizableRead));
@@ -106,18 +102,12 @@ public class GuaranteePlaceTests
     }
 
     [Fact]
-    public void Bounds_meet_at_the_larger_and_add_along_a_path()
+    public void Bounds_meet_at_the_larger()
     {
         Recency near = Recency.Bounded(2, 100);
         Recency far = Recency.Bounded(1, 250);
         Assert.Equal(Recency.Bounded(2, 250), near.Meet(far));
-        Assert.Equal(Recency.Bounded(3, 350), near.Then(far));
-        Assert.Equal(near, Recency.Fresh(FreshAssumptions.ClockRate).Then(near));
-        Assert.Equal(Recency.Eventual, near.Then(Recency.Eventual));
         Assert.Equal(Recency.Eventual, Recency.Bounded(Recency.AnyVersions, Recency.AnyAge));
-        Assert.Equal(
-            Recency.Eventual,
-            Recency.Bounded(Recency.AnyVersions - 1, Recency.AnyAge - 1).Then(Recency.Bounded(1, 1)));
     }
 
     [Fact]

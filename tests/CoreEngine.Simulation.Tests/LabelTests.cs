@@ -9,6 +9,7 @@ using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Documents;
 using CoreEngine.Simulation.Histories;
 using CoreEngine.Simulation.Monitoring;
+using CoreEngine.Simulation.Tests.Checkers;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

@@ -5,7 +5,6 @@ using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Sessions;
-using CoreEngine.Protocol.Time;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Fuzz.Targets;
@@ -45,7 +44,6 @@ internal static class ProtocolTargets
         new("configuration", ConfigurationPayload, [ThreeMembers(), JointGrid()]),
         new("sessions", Sessions, [TableBytes(new()), TableBytes(HotStuffTargets.SignedSessions())]),
         new("proposals", Proposals, [ProposalBatch()]),
-        new("tree-clock", TreeClock, [ClockBytes()]),
     ];
 
     private static bool Body(ReadOnlySpan<byte> bytes) =>
@@ -140,25 +138,5 @@ internal static class ProtocolTargets
         var written = new ArrayBufferWriter<byte>();
         SessionTableCodec.Write(table, written);
         return written.WrittenSpan.ToArray();
-    }
-
-    private static bool TreeClock(ReadOnlySpan<byte> bytes)
-    {
-        if (!IntervalTreeClock.TryRead(bytes, out IntervalTreeClock? clock))
-        {
-            return false;
-        }
-
-        byte[] written = new byte[IntervalTreeClock.BytesMax];
-        Invariant.Holds(clock.TryWrite(written, out int length));
-        Invariant.Holds(IntervalTreeClock.TryRead(written.AsSpan(0, length), out _));
-        return true;
-    }
-
-    private static byte[] ClockBytes()
-    {
-        byte[] written = new byte[IntervalTreeClock.BytesMax];
-        Invariant.Holds(IntervalTreeClock.Seed.TryWrite(written, out int length));
-        return written[..length];
     }
 }

@@ -28,5 +28,5 @@ public readonly record struct TrimCertificate(
         && SnapshotTerm <= Commit.Term;
 
     /// <summary>The commit certificate, limited to the snapshot's index.</summary>
-    public CommitCertificate CommitAtSnapshot => Commit with { Index = SnapshotIndex };
+    internal CommitCertificate CommitAtSnapshot => Commit with { Index = SnapshotIndex };
 }

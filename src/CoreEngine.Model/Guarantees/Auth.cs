@@ -4,7 +4,7 @@ using System.Globalization;
 namespace CoreEngine.Model.Guarantees;
 
 /// <summary>How a result is authenticated, from weakest to strongest.</summary>
-public enum AuthKind : byte
+internal enum AuthKind : byte
 {
     /// <summary>Not authenticated.</summary>
     Unauth = 0,
@@ -32,7 +32,7 @@ public readonly record struct Auth
     }
 
     /// <summary>The kind of authentication.</summary>
-    public AuthKind Kind { get; }
+    internal AuthKind Kind { get; }
 
     /// <summary>The only epoch in which it is valid, or 0 for all epochs.</summary>
     public ulong Epoch { get; }
@@ -40,7 +40,7 @@ public readonly record struct Auth
     /// <summary>Creates an authentication guarantee.</summary>
     /// <param name="kind">The kind of authentication.</param>
     /// <param name="epoch">The only epoch in which it is valid, or 0 for all epochs.</param>
-    public static Auth By(AuthKind kind, ulong epoch = 0)
+    internal static Auth By(AuthKind kind, ulong epoch = 0)
     {
         if (kind > AuthKind.Cert)
         {

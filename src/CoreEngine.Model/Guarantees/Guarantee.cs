@@ -3,7 +3,7 @@ using System;
 namespace CoreEngine.Model.Guarantees;
 
 /// <summary>The consistency of a result: scope, order, visibility, recency, idempotence and authentication.</summary>
-/// <remarks>Guarantees form a lattice from <see cref="Bottom"/>, the default, to <see cref="Top"/>. Durability is
+/// <remarks>Guarantees form a lattice whose least element is <see cref="Bottom"/>, the default. Durability is
 /// described separately by <see cref="Contract"/>.</remarks>
 public readonly record struct Guarantee
 {
@@ -53,7 +53,7 @@ public readonly record struct Guarantee
     public static Guarantee Bottom => default;
 
     /// <summary>The strongest guarantee in every component.</summary>
-    public static Guarantee Top { get; } = new(
+    internal static Guarantee Top { get; } = new(
         Scope.Global,
         Order.StrictSerializable,
         Visibility.Serializable,
@@ -61,17 +61,13 @@ public readonly record struct Guarantee
         Idempotence.Idem(KeySpaces.All, Idempotence.Always),
         Auth.By(AuthKind.Cert));
 
-    /// <summary>Eventual consistency of a single object.</summary>
-    public static Guarantee Floor { get; } = new(
-        Scope.Object, Order.None, Visibility.Fractured, Recency.Eventual, default, default);
-
     /// <summary>The guarantee of a committed proposal: strict serializability within one group.</summary>
     /// <remarks>It does not depend on clocks. Retries are not deduplicated, and the result is not signed.</remarks>
-    public static Guarantee CommittedLine { get; } = CommittedOnce(default);
+    internal static Guarantee CommittedLine { get; } = CommittedOnce(default);
 
     /// <summary>Returns <see cref="CommittedLine"/> with deduplication of retries.</summary>
     /// <param name="idempotence">How duplicates are detected, and for how long.</param>
-    public static Guarantee CommittedOnce(Idempotence idempotence) =>
+    internal static Guarantee CommittedOnce(Idempotence idempotence) =>
         Committed(idempotence, isRepeat: false, isSigned: false);
 
     /// <summary>The guarantee of a committed proposal.</summary>
@@ -87,22 +83,22 @@ public readonly record struct Guarantee
 
     /// <summary>The guarantee of a read confirmed by a quorum: strict serializability within one group.</summary>
     /// <remarks>The state includes every entry committed before the call (Raft thesis, 6.4).</remarks>
-    public static Guarantee LinearizableRead => CommittedLine;
+    internal static Guarantee LinearizableRead => CommittedLine;
 
     /// <summary>The guarantee of a local read: a committed prefix of the log, of any age.</summary>
     /// <remarks>It may lack the caller's writes, and may move backwards after a restart or on another
     /// replica.</remarks>
-    public static Guarantee LocalRead { get; } = OfRange(WriteOrder, Visibility.Serializable, Recency.Eventual);
+    internal static Guarantee LocalRead { get; } = OfRange(WriteOrder, Visibility.Serializable, Recency.Eventual);
 
     /// <summary>The guarantee of a read under the leader's lease.</summary>
     /// <remarks>It equals <see cref="LinearizableRead"/> as long as clock rates stay within the group's
     /// bound.</remarks>
-    public static Guarantee LeaseRead { get; } =
+    internal static Guarantee LeaseRead { get; } =
         OfRange(Order.StrictSerializable, Visibility.Serializable, Recency.Fresh(FreshAssumptions.ClockRate));
 
     /// <summary>The guarantee of a linearizable read of a single key.</summary>
     /// <remarks>A new leader can serve such a read if no undecided entry touches the key.</remarks>
-    public static Guarantee KeyRead { get; } = new(
+    internal static Guarantee KeyRead { get; } = new(
         Scope.Object,
         Order.StrictSerializable,
         Visibility.Serializable,
@@ -112,32 +108,32 @@ public readonly record struct Guarantee
 
     /// <summary>The guarantee of a read with a session token: causal consistency.</summary>
     /// <remarks>The state includes what the client wrote and read, but may lack other clients' later writes.</remarks>
-    public static Guarantee SessionRead { get; } = OfRange(Order.Causal, Visibility.Serializable, Recency.Eventual);
+    internal static Guarantee SessionRead { get; } = OfRange(Order.Causal, Visibility.Serializable, Recency.Eventual);
 
     /// <summary>The guarantee of a read at a fixed index: the same result on every replica, at any time.</summary>
-    public static Guarantee HistoryRead { get; } = OfRange(WriteOrder, Visibility.Serializable, default);
+    internal static Guarantee HistoryRead { get; } = OfRange(WriteOrder, Visibility.Serializable, default);
 
     /// <summary>Returns the guarantee of a read with bounded staleness.</summary>
     /// <param name="versions">The maximum lag in entries, or <see cref="Recency.AnyVersions"/>.</param>
     /// <param name="ageNs">The maximum lag in nanoseconds, or <see cref="Recency.AnyAge"/>.</param>
-    public static Guarantee StaleRead(uint versions, ulong ageNs) =>
+    internal static Guarantee StaleRead(uint versions, ulong ageNs) =>
         OfRange(WriteOrder, Visibility.Serializable, Recency.Bounded(versions, ageNs));
 
     /// <summary>The guarantee of an acknowledged document change.</summary>
     /// <remarks>Every replica eventually applies it atomically, after the changes that its replica had. A read without
     /// a token has the same guarantee.</remarks>
-    public static Guarantee DocumentWrite { get; } = OfRange(WriteOrder, Visibility.ReadAtomic, Recency.Eventual);
+    internal static Guarantee DocumentWrite { get; } = OfRange(WriteOrder, Visibility.ReadAtomic, Recency.Eventual);
 
     /// <summary>The guarantee of a call that made several document changes, which become visible one by one.</summary>
     internal static Guarantee DocumentParts { get; } = OfRange(WriteOrder, Visibility.Fractured, Recency.Eventual);
 
     /// <summary>The guarantee of a document read with a token: causal consistency and atomic changes.</summary>
-    public static Guarantee DocumentSession { get; } = OfRange(Order.Causal, Visibility.ReadAtomic, Recency.Eventual);
+    internal static Guarantee DocumentSession { get; } = OfRange(Order.Causal, Visibility.ReadAtomic, Recency.Eventual);
 
     /// <summary>The guarantee of a document change ordered by consensus.</summary>
     /// <remarks>Ordered changes are strictly serializable and fresh among themselves. They may miss unordered changes,
     /// even acknowledged ones, so their visibility is only read atomic.</remarks>
-    public static Guarantee DocumentOrdered { get; } =
+    internal static Guarantee DocumentOrdered { get; } =
         OfRange(Order.StrictSerializable, Visibility.ReadAtomic, Recency.Fresh(FreshAssumptions.None));
 
     /// <summary>The part of the state that the guarantee covers.</summary>
@@ -159,10 +155,13 @@ public readonly record struct Guarantee
     public Auth Auth => Auth.By(_auth, _epoch);
 
     /// <summary>Returns the strongest guarantee that both provide.</summary>
-    public Guarantee Meet(in Guarantee other) => With(other, Recency.Meet(other.Recency));
-
-    /// <summary>Composes two consecutive hops. This is like <see cref="Meet"/>, but staleness bounds add up.</summary>
-    public Guarantee Then(in Guarantee next) => With(next, Recency.Then(next.Recency));
+    public Guarantee Meet(in Guarantee other) => new(
+        _scope < other._scope ? _scope : other._scope,
+        _order & other._order,
+        _visibility < other._visibility ? _visibility : other._visibility,
+        Recency.Meet(other.Recency),
+        Idempotence.Meet(other.Idempotence),
+        Auth.Meet(other.Auth));
 
     /// <summary>Returns whether this guarantee implies the other in every component.</summary>
     public bool IsAtLeast(in Guarantee other) =>
@@ -176,14 +175,6 @@ public readonly record struct Guarantee
     /// <summary>Formats the components, for example ⟨Range, SS, SER, Fresh(quorum), None, Unauth⟩.</summary>
     public override string ToString() =>
         $"⟨{_scope}, {_order.Word()}, {VisibilityWord()}, {Recency}, {Idempotence}, {Auth}⟩";
-
-    private Guarantee With(in Guarantee other, Recency recency) => new(
-        _scope < other._scope ? _scope : other._scope,
-        _order & other._order,
-        _visibility < other._visibility ? _visibility : other._visibility,
-        recency,
-        Idempotence.Meet(other.Idempotence),
-        Auth.Meet(other.Auth));
 
     private static Guarantee OfRange(Order order, Visibility visibility, Recency recency) =>
         new(Scope.Range, order, visibility, recency, default, default);

@@ -5,7 +5,7 @@ namespace CoreEngine.Model.Guarantees;
 
 /// <summary>How duplicate requests are detected.</summary>
 [Flags]
-public enum KeySpaces : byte
+internal enum KeySpaces : byte
 {
     /// <summary>Duplicates are not detected.</summary>
     None = 0,
@@ -37,7 +37,7 @@ public readonly record struct Idempotence
     }
 
     /// <summary>How duplicates are detected. None exactly if the retention is zero.</summary>
-    public KeySpaces Keys { get; }
+    internal KeySpaces Keys { get; }
 
     /// <summary>How long duplicates are detected, in seconds.</summary>
     public uint RetentionSeconds { get; }
@@ -45,7 +45,7 @@ public readonly record struct Idempotence
     /// <summary>Creates a deduplication guarantee. Returns the default if either argument is zero.</summary>
     /// <param name="keys">How duplicates are detected.</param>
     /// <param name="retentionSeconds">The retention in seconds, or <see cref="Always"/>.</param>
-    public static Idempotence Idem(KeySpaces keys, uint retentionSeconds)
+    internal static Idempotence Idem(KeySpaces keys, uint retentionSeconds)
     {
         if ((keys & ~KeySpaces.All) != 0)
         {

@@ -52,7 +52,7 @@ public enum Order : byte
 }
 
 /// <summary>Extension methods for <see cref="Order"/>.</summary>
-public static class OrderFacts
+internal static class OrderFacts
 {
     /// <summary>Returns whether the value includes every flag that its other flags imply.</summary>
     public static bool IsClosed(this Order order) =>

@@ -108,21 +108,6 @@ public readonly record struct Recency
         };
     }
 
-    /// <summary>Composes two consecutive hops. Staleness bounds add up, saturating at unlimited.</summary>
-    public Recency Then(Recency next)
-    {
-        if (Kind != RecencyKind.Bounded || next.Kind != RecencyKind.Bounded)
-        {
-            return Meet(next);
-        }
-
-        ulong versions = (ulong)VersionsMax + next.VersionsMax;
-        ulong headroom = AnyAge - AgeNsMax;
-        return Bounded(
-            versions >= AnyVersions ? AnyVersions : (uint)versions,
-            next.AgeNsMax >= headroom ? AnyAge : AgeNsMax + next.AgeNsMax);
-    }
-
     /// <summary>True when this promises all that <paramref name="other"/> promises.</summary>
     public bool IsAtLeast(Recency other)
     {

@@ -6,7 +6,7 @@ namespace CoreEngine.Protocol.Time;
 /// the low 16.</summary>
 /// <remarks>Timestamps never decrease, and counter overflow carries into the milliseconds. This is a mutable struct:
 /// keep it in one field. It is not thread-safe.</remarks>
-public struct HybridClock
+internal struct HybridClock
 {
     /// <summary>The default tolerance for timestamps in the future: 500 ms.</summary>
     public const long DriftNsDefault = 500 * NsPerMs;
@@ -40,23 +40,6 @@ public struct HybridClock
 
     /// <summary>The next timestamp, without consulting the wall clock.</summary>
     internal ulong NextAtOnce() => ++Last;
-
-    /// <summary>Advances the clock to include another node's timestamp.</summary>
-    /// <param name="stamp">The timestamp. Past timestamps are always accepted.</param>
-    /// <param name="wallNs">Wall clock here, nanoseconds since 1970.</param>
-    /// <param name="driftNs">How far ahead of <paramref name="wallNs"/> a stamp may be.</param>
-    /// <returns>False if it is too far in the future. The clock is then unchanged.</returns>
-    public bool TryObserve(ulong stamp, long wallNs, long driftNs = DriftNsDefault)
-    {
-        long ahead = (long)MillisecondsOf(stamp) - (long.Max(wallNs, 0) / NsPerMs);
-        if (ahead > driftNs / NsPerMs || stamp > StampMax)
-        {
-            return false;
-        }
-
-        Last = ulong.Max(Last, stamp);
-        return true;
-    }
 
     /// <summary>Observes a timestamp from the group's own log, however far in the future it is.</summary>
     internal void Observe(ulong stamp)

@@ -63,7 +63,7 @@ public sealed class SqlEffectSink : IEffectSink
     public int MaxBatchSize { get; init; } = 256;
 
     /// <summary>How many batches this object has refused for a stale fencing token.</summary>
-    public long FencedBatches => Interlocked.Read(ref _fenced);
+    internal long FencedBatches => Interlocked.Read(ref _fenced);
 
     int IEffectSink.MaxConcurrency => 1;
 

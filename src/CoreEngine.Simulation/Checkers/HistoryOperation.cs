@@ -13,7 +13,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// <param name="Key">The key.</param>
 /// <param name="Value">Read: the result. Write, append: the argument. Cas: the new value.</param>
 /// <param name="Expected">Cas: the expected value.</param>
-public readonly record struct HistoryOperation(
+internal readonly record struct HistoryOperation(
     int Invoked, int Returned, int Process, HistoryFunction Function, string Key, string? Value, string? Expected)
 {
     /// <summary>The return index of an operation that never returned.</summary>

@@ -1,7 +1,7 @@
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>The result of a check, for every property but linearizability.</summary>
-public enum Judgement
+internal enum Judgement
 {
     /// <summary>The history has the property.</summary>
     Holds,

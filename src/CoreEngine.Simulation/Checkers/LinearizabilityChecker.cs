@@ -12,7 +12,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// Keys are absent at the start, and nobody but the recorded clients touches them. A history is linearizable when each
 /// key's part is (locality), so each key is searched alone. Deterministic; bounded by <see cref="CheckerLimits"/>.
 /// </remarks>
-public static class LinearizabilityChecker
+internal static class LinearizabilityChecker
 {
     /// <summary>Operations placed last that a report shows.</summary>
     internal const int ReportedMax = 6;
@@ -65,7 +65,10 @@ public static class LinearizabilityChecker
 
     /// <summary>Groups operations by key, in the order of first appearance, each in the order of invocation.</summary>
     private static List<List<HistoryOperation>> Partition(IReadOnlyList<HistoryOperation> operations) =>
-        [.. operations.GroupBy(static operation => operation.Key).Select(ProcessPrograms.InOrder)];
+    [
+        .. operations.GroupBy(static operation => operation.Key)
+            .Select(static key => key.OrderBy(static operation => operation.Invoked).ToList()),
+    ];
 
     /// <summary>Null when the key is linearizable.</summary>
     private static LinearizabilityVerdict? CheckKey(

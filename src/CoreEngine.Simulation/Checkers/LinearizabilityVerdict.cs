@@ -4,7 +4,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>The result of a check.</summary>
-public enum Verdict
+internal enum Verdict
 {
     /// <summary>Every key has an order of its operations that respects real time and explains every reply.</summary>
     Linearizable,
@@ -17,7 +17,7 @@ public enum Verdict
 }
 
 /// <summary>The limits of one check. All are counts, so that a verdict is the same on every machine.</summary>
-public sealed record CheckerLimits
+internal sealed record CheckerLimits
 {
     /// <summary>Steps of the search, per key where keys are searched alone.</summary>
     public long StepsMax { get; init; } = 50_000_000;
@@ -33,7 +33,7 @@ public sealed record CheckerLimits
 }
 
 /// <summary>The outcome of a check, with its reasons.</summary>
-public sealed record LinearizabilityVerdict
+internal sealed record LinearizabilityVerdict
 {
     /// <summary>The outcome.</summary>
     public required Verdict Verdict { get; init; }

@@ -15,7 +15,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// The history is serializable exactly when nothing of <see cref="TransactionAnomaly"/> is found; real time does not
 /// matter. There are no predicates, so phantoms (G2 proper) cannot be recorded. Deterministic.
 /// </remarks>
-public static class SerializabilityChecker
+internal static class SerializabilityChecker
 {
     /// <summary>Checks a history. A malformed history is Undecided, with the reason.</summary>
     public static SerializabilityVerdict Check(IReadOnlyList<TransactionEvent> events, CheckerLimits? limits = null)

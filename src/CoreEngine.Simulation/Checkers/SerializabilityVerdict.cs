@@ -7,7 +7,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// <summary>
 /// The anomalies that violate serializability. G-names are Adya's own ("Weak consistency", thesis, MIT 1999).
 /// </summary>
-public enum TransactionAnomaly
+internal enum TransactionAnomaly
 {
     /// <summary>G0, write cycle: a cycle of write dependencies alone.</summary>
     G0,
@@ -43,7 +43,7 @@ public enum TransactionAnomaly
 /// How a transaction depends on another (Adya, section 3.1). The values can be combined.
 /// </summary>
 [Flags]
-public enum Dependencies
+internal enum Dependencies
 {
     /// <summary>None.</summary>
     None = 0,
@@ -63,7 +63,7 @@ public enum Dependencies
 /// <param name="To">The index of the later transaction.</param>
 /// <param name="Kind">Exactly one kind.</param>
 /// <param name="Key">The key over which they depend.</param>
-public readonly record struct Dependency(int From, int To, Dependencies Kind, string Key)
+internal readonly record struct Dependency(int From, int To, Dependencies Kind, string Key)
 {
     /// <summary>The edge as in a report.</summary>
     public override string ToString()
@@ -79,7 +79,7 @@ public readonly record struct Dependency(int From, int To, Dependencies Kind, st
 }
 
 /// <summary>The outcome of a transaction.</summary>
-public enum TransactionOutcome
+internal enum TransactionOutcome
 {
     /// <summary>It committed.</summary>
     Committed,
@@ -96,7 +96,7 @@ public enum TransactionOutcome
 /// <param name="Process">The client's process.</param>
 /// <param name="Outcome">How it ended.</param>
 /// <param name="Steps">Its steps; reads are filled in when it committed.</param>
-public sealed record HistoryTransaction(
+internal sealed record HistoryTransaction(
     int Number, int Process, TransactionOutcome Outcome, IReadOnlyList<TransactionStep> Steps)
 {
     /// <summary>The transaction as a line of a report.</summary>
@@ -108,14 +108,14 @@ public sealed record HistoryTransaction(
 /// <param name="Explanation">A description of the cycle or the read.</param>
 /// <param name="Cycle">The edges in their order; empty when the anomaly is not a cycle.</param>
 /// <param name="Transactions">The transactions in it.</param>
-public sealed record FoundAnomaly(
+internal sealed record FoundAnomaly(
     TransactionAnomaly Kind,
     string Explanation,
     IReadOnlyList<Dependency> Cycle,
     IReadOnlyList<HistoryTransaction> Transactions);
 
 /// <summary>The outcome of a check of serializability.</summary>
-public sealed record SerializabilityVerdict
+internal sealed record SerializabilityVerdict
 {
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Histories;
@@ -13,8 +12,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// <param name="Key">Its key.</param>
 /// <param name="Honest">What the read returned.</param>
 /// <param name="Stale">What it returns now: a value that was overwritten before the read was invoked.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PlantedHistory(
+internal sealed record PlantedHistory(
     IReadOnlyList<HistoryEvent> Events, int At, string Key, string? Honest, string Stale);
 
 /// <summary>Injects one stale read in a linearizable history, so that a checker can be shown to refuse it.</summary>
@@ -24,8 +22,7 @@ public sealed record PlantedHistory(
 /// that write returned; and a completed read invoked after the overwrite returned. In every order the write precedes
 /// the overwrite, the overwrite precedes the read, and nothing brings the value back: no order lets the read return it.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class StaleReadPlanter
+internal static class StaleReadPlanter
 {
     /// <summary>Injects one stale read, chosen by the seed. False with the reason when no read qualifies.</summary>
     public static bool TryPlant(

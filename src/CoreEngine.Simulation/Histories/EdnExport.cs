@@ -11,7 +11,7 @@ namespace CoreEngine.Simulation.Histories;
 /// A value that is a whole number in its plain decimal form becomes a number, every other a string, absent becomes nil:
 /// different values stay different. Lines end in a line feed on every system.
 /// </remarks>
-public static class EdnExport
+internal static class EdnExport
 {
     /// <summary>Writes register operations. A cas has the value <c>[old new]</c>.</summary>
     public static void Write(TextWriter writer, IReadOnlyList<HistoryEvent> events)

@@ -1,7 +1,7 @@
 namespace CoreEngine.Simulation.Histories;
 
 /// <summary>The type of a history event, as in Jepsen.</summary>
-public enum HistoryEventType : byte
+internal enum HistoryEventType : byte
 {
     /// <summary>The client is about to send the operation.</summary>
     Invoke,
@@ -17,7 +17,7 @@ public enum HistoryEventType : byte
 }
 
 /// <summary>What an operation does to its key.</summary>
-public enum HistoryFunction : byte
+internal enum HistoryFunction : byte
 {
     /// <summary>Returns the value; null when the key is absent.</summary>
     Read,
@@ -47,7 +47,7 @@ public enum HistoryFunction : byte
 /// <param name="Value">Read: the result, on ok only. Write and append: the argument. Cas: the new value. Delete:
 /// null.</param>
 /// <param name="Expected">Cas: the value that must be there; null for an absent key. Else null.</param>
-public readonly record struct HistoryEvent(
+internal readonly record struct HistoryEvent(
     long Index,
     long Time,
     int Process,

@@ -6,7 +6,7 @@ using System.Linq;
 namespace CoreEngine.Simulation.Histories;
 
 /// <summary>Merges history files that were written on one machine.</summary>
-public static class HistoryMerge
+internal static class HistoryMerge
 {
     /// <summary>
     /// Merges by time and renumbers the events. At equal times invocations come first, which preserves possible

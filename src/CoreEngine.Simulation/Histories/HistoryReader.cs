@@ -8,10 +8,10 @@ namespace CoreEngine.Simulation.Histories;
 /// <summary>The events of one file.</summary>
 /// <param name="Events">In the order of the file.</param>
 /// <param name="IsLastLineTorn">The last line was incomplete and skipped: its writer was killed in mid write.</param>
-public sealed record RecordedHistory(IReadOnlyList<HistoryEvent> Events, bool IsLastLineTorn);
+internal sealed record RecordedHistory(IReadOnlyList<HistoryEvent> Events, bool IsLastLineTorn);
 
 /// <summary>Reads history files: ours, and any other in the same format.</summary>
-public static class HistoryReader
+internal static class HistoryReader
 {
     /// <summary>The maximum length of a line in bytes.</summary>
     public const int LineBytesMax = 16 * 1024 * 1024;

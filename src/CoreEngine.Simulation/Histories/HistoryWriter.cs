@@ -14,7 +14,7 @@ namespace CoreEngine.Simulation.Histories;
 /// before the call returns, so a killed client loses no event but the one being written; a power cut may lose more. The
 /// clock is read inside the call: record the invocation before sending and the completion after the reply.
 /// </remarks>
-public sealed class HistoryWriter : IDisposable
+internal sealed class HistoryWriter : IDisposable
 {
     private static readonly JsonWriterOptions Format = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 

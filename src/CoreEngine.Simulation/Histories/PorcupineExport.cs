@@ -18,7 +18,7 @@ namespace CoreEngine.Simulation.Histories;
 /// another value do nothing. Times are nanoseconds; equal ones are pushed apart by single nanoseconds, so that their
 /// order is that of the events and no two operations overlap that did not.
 /// </remarks>
-public static class PorcupineExport
+internal static class PorcupineExport
 {
     private static readonly JsonWriterOptions Format = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 

@@ -3,7 +3,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Simulation.Histories;
 
 /// <summary>What a step of a transaction does to its key, which holds a list of numbers.</summary>
-public enum TransactionFunction : byte
+internal enum TransactionFunction : byte
 {
     /// <summary>Puts an element at the end of the list.</summary>
     Append,
@@ -17,7 +17,7 @@ public enum TransactionFunction : byte
 /// <param name="Key">The key. A number as key is kept as its decimal text.</param>
 /// <param name="Element">Append: the element. Read: 0.</param>
 /// <param name="List">Read that is ok: the list, first element first. Else null.</param>
-public readonly record struct TransactionStep(
+internal readonly record struct TransactionStep(
     TransactionFunction Function, string Key, long Element, IReadOnlyList<long>? List)
 {
     /// <summary>The step as in a report.</summary>
@@ -34,5 +34,5 @@ public readonly record struct TransactionStep(
 /// info.</param>
 /// <param name="Type">The event type; fail: aborted.</param>
 /// <param name="Steps">The steps in their order; reads are filled in on ok.</param>
-public sealed record TransactionEvent(
+internal sealed record TransactionEvent(
     long Index, long Time, int Process, HistoryEventType Type, IReadOnlyList<TransactionStep> Steps);

@@ -7,7 +7,7 @@ using System.Text.Json;
 namespace CoreEngine.Simulation.Histories;
 
 /// <summary>Reads and writes transaction histories as JSON Lines.</summary>
-public static class TransactionFile
+internal static class TransactionFile
 {
     /// <summary>
     /// Reads a stream to its end; an incomplete last line is skipped. False, with line number and reason, when a

@@ -1,11 +1,11 @@
 using System;
-using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
 
 namespace CoreEngine.Simulation.Scripting;
 
 /// <summary>A scripted simulation failed the expectation named in the message.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ScenarioException : Exception
+[SuppressMessage("Design", "CA1064", Justification = "only the scenarios throw and catch it")]
+internal sealed class ScenarioException : Exception
 {
     /// <summary>Creates an exception without a message.</summary>
     public ScenarioException()

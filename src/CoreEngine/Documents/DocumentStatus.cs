@@ -34,16 +34,16 @@ public sealed record DocumentStatus
     public string Digest { get; init; } = "";
 
     /// <summary>Messages sent to other replicas.</summary>
-    public long MessagesSent { get; init; }
+    internal long MessagesSent { get; init; }
 
     /// <summary>The bytes in those messages.</summary>
-    public long BytesSent { get; init; }
+    internal long BytesSent { get; init; }
 
     /// <summary>How often this replica downloaded state because the events it lacked were no longer kept.</summary>
-    public long StatesFetched { get; init; }
+    internal long StatesFetched { get; init; }
 
     /// <summary>The number of round trips for those downloads.</summary>
-    public long StateQuestions { get; init; }
+    internal long StateQuestions { get; init; }
 
     /// <summary>The number of changes reapplied because their actor ID was retired before they had
     /// replicated.</summary>

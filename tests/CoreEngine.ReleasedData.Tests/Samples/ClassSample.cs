@@ -58,7 +58,7 @@ internal sealed class ClassSample : ISample
         }
 
         // The recorded hash must cover the log's tail.
-        ulong applied = raffle.Group.Frontiers.Applied;
+        ulong applied = raffle.Group.Status.Frontiers.Applied;
         Expect(CommandStatus.Applied, (await raffle.SellAsync("last")).Status);
         await UntilAsync(() => Task.FromResult(HashedIndexOf(replica) > applied + 1));
     }

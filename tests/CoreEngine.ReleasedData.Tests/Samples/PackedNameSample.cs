@@ -98,7 +98,7 @@ internal sealed class PackedNameSample : ISample
     }
 
     private static Task UntilPackedAsync(Document document) =>
-        UntilAsync(() => Task.FromResult(document.Control.FeatureLevel >= FeatureLevels.PackedNames));
+        UntilAsync(() => Task.FromResult(document.Control.FeatureLevel >= 7));
 
     /// <summary>The finished snapshots, except those of the engine's own group.</summary>
     private static string[] SnapshotsOf(Replica replica) =>

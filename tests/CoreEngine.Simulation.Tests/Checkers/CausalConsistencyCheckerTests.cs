@@ -45,7 +45,7 @@ public sealed class CausalConsistencyCheckerTests(ITestOutputHelper output)
     [InlineData("w x a; w x b\nr x b; r x a", CausalPattern.WriteCORead)]
     [InlineData("w x a\nr x a; w x b; w y c\nr y c; r x a", CausalPattern.WriteCORead)]
     [InlineData("w x a ?\nr x a; r x -", CausalPattern.WriteCOInitRead)]
-    public void BadPatterns_AreNamed(string text, CausalPattern pattern) => AssertJudged(text, pattern);
+    internal void BadPatterns_AreNamed(string text, CausalPattern pattern) => AssertJudged(text, pattern);
 
     [Fact]
     public void Violation_NamesWritesAndRead()

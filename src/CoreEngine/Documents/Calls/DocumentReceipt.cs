@@ -33,7 +33,7 @@ public readonly record struct DocumentReceipt : IJsonOnSerializing
     public int Copies { get; init; }
 
     /// <summary>The failures that the storage survives.</summary>
-    public MediumClass Medium { get; init; }
+    internal MediumClass Medium { get; init; }
 
     /// <summary>The proof of a committed change's position in the order; otherwise default.</summary>
     public CommitCertificate Certificate { get; init; }

@@ -15,7 +15,7 @@ namespace CoreEngine;
 public interface IDocumentObject
 {
     /// <summary>The object's path within its document, in the engine's encoding.</summary>
-    ReadOnlyMemory<byte> Path { get; }
+    internal ReadOnlyMemory<byte> Path { get; }
 }
 
 /// <summary>A 64-bit counter in which all concurrent changes count.</summary>

@@ -1,9 +1,10 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 
-namespace CoreEngine.Simulation.Checkers;
+namespace CoreEngine.Simulation.Tests.Checkers;
 
 /// <summary>
 /// Checks whether a history of reads and unique writes is causally consistent (CC), by the absence of the bad patterns
@@ -15,7 +16,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// writes may be seen in different orders by different processes (neither CM nor CCv). Keys are absent at the start.
 /// Deterministic; polynomial: clocks of operations x processes.
 /// </remarks>
-public static class CausalConsistencyChecker
+internal static class CausalConsistencyChecker
 {
     /// <summary>Checks a history. A malformed history is Undecided, with the reason.</summary>
     public static CausalVerdict Check(IReadOnlyList<HistoryEvent> events, CheckerLimits? limits = null) =>

@@ -1,12 +1,13 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 
-namespace CoreEngine.Simulation.Checkers;
+namespace CoreEngine.Simulation.Tests.Checkers;
 
 /// <summary>The outcome of a check of sequential consistency.</summary>
-public sealed record SequentialVerdict
+internal sealed record SequentialVerdict
 {
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }
@@ -31,7 +32,7 @@ public sealed record SequentialVerdict
 /// it, or never. A client that continues under another process ID counts as a new client. The question is NP-complete:
 /// past its limits the checker answers Undecided. Deterministic.
 /// </remarks>
-public static class SequentialConsistencyChecker
+internal static class SequentialConsistencyChecker
 {
     private const int ReportedMax = 12;
 

@@ -1,7 +1,8 @@
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Simulation.Checkers;
 
-namespace CoreEngine.Simulation.Checkers;
+namespace CoreEngine.Simulation.Tests.Checkers;
 
 /// <summary>A history as one list of operations per process.</summary>
 internal static class ProcessPrograms

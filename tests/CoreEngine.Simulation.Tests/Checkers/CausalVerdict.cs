@@ -1,10 +1,11 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.Simulation.Checkers;
 
-namespace CoreEngine.Simulation.Checkers;
+namespace CoreEngine.Simulation.Tests.Checkers;
 
 /// <summary>The patterns that violate causal consistency (Bouajjani et al. 2017, table 2).</summary>
-public enum CausalPattern
+internal enum CausalPattern
 {
     /// <summary>No bad pattern.</summary>
     None,
@@ -23,7 +24,7 @@ public enum CausalPattern
 }
 
 /// <summary>The outcome of a check of causal consistency.</summary>
-public sealed record CausalVerdict
+internal sealed record CausalVerdict
 {
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }

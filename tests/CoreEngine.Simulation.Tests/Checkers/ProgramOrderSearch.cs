@@ -1,9 +1,10 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 
-namespace CoreEngine.Simulation.Checkers;
+namespace CoreEngine.Simulation.Tests.Checkers;
 
 /// <summary>
 /// Searches for an interleaving of several programs by placing operations one after another and backtracking (Wing and

@@ -2,9 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Model;
+using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 
-namespace CoreEngine.Simulation.Checkers;
+namespace CoreEngine.Simulation.Tests.Checkers;
 
 /// <summary>Program order with reads-from, made transitive by vector clocks.</summary>
 /// <remarks>Operations are numbered process by process, in program order. Every read has a write or is

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.CompilerServices;
 using System.Threading;
@@ -186,17 +185,10 @@ public sealed partial class Group
     /// <summary>Adds a non-voting member. It must have opened the group with <see cref="GroupOptions.Join"/> or
     /// <see cref="EngineOptions.Join"/>, and be connected to this replica or the leader.</summary>
     /// <param name="replica">The new member's replica ID.</param>
-    /// <param name="address">The endpoint at which other replicas reach it.</param>
+    /// <param name="address">Its IP address or host name (<see cref="DnsEndPoint"/>), with the port.</param>
     /// <param name="promote">Whether it becomes a voter automatically once it has caught up.</param>
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     /// <inheritdoc cref="ChangeMembersAsync"/>
-    public Task<MembershipOutcome> AddLearnerAsync(
-        uint replica, IPEndPoint address, bool promote = true, CancellationToken cancellationToken = default) =>
-        AddLearnerAsync(replica, (EndPoint)address, promote, cancellationToken);
-
-    /// <summary>Adds a non-voting member by host name (<see cref="DnsEndPoint"/>) or IP address.</summary>
-    /// <inheritdoc cref="AddLearnerAsync(uint, IPEndPoint, bool, CancellationToken)"/>
-    [SuppressMessage("ApiDesign", "RS0026", Justification = "The overloads differ in a required parameter.")]
     public Task<MembershipOutcome> AddLearnerAsync(
         uint replica, EndPoint address, bool promote = true, CancellationToken cancellationToken = default)
     {
@@ -210,12 +202,6 @@ public sealed partial class Group
         };
         return ChangeMembersAsync(new MembershipChange { Set = [learner] }, cancellationToken);
     }
-
-    /// <summary>Promotes a learner that has caught up to voter.</summary>
-    /// <inheritdoc cref="ChangeMembersAsync"/>
-    public Task<MembershipOutcome> PromoteAsync(uint replica, CancellationToken cancellationToken = default) =>
-        ChangeMembersAsync(
-            new MembershipChange { Set = [new Member { Replica = replica }] }, cancellationToken);
 
     /// <summary>Removes a member, which can still serve local reads afterwards. A leader first gets two election
     /// timeouts to transfer leadership, and longer on a long path or a slow disk.</summary>

@@ -108,7 +108,8 @@ public class MembershipTests
         Group group = cluster.Group(1);
         Assert.Equal(RefusalCode.NoSuchMember, (await group.RemoveAsync(9)).Refusal.Code);
         Assert.Equal(RefusalCode.NobodyCouldLead, (await group.RemoveAsync(1)).Refusal.Code);
-        Assert.Equal(RefusalCode.AnotherIncarnation, (await group.PromoteAsync(2)).Refusal.Code);
+        MembershipOutcome voter = await group.ChangeMembersAsync(new() { Set = [new() { Replica = 2 }] });
+        Assert.Equal(RefusalCode.AnotherIncarnation, voter.Refusal.Code);
         MembershipOutcome never = await group.AddLearnerAsync(2, Cluster.FreeAddress());
         Assert.Equal(new Refusal(RefusalCode.AnotherIncarnation, 2), never.Refusal);
         var stale = new MembershipChange { ExpectedEpoch = 77, Remove = [1] };

@@ -1,5 +1,7 @@
 using System;
 using System.Linq;
+using System.Reflection;
+using CoreEngine.Model;
 using CoreEngine.Settings;
 using Microsoft.Extensions.Configuration;
 
@@ -17,6 +19,18 @@ internal static class StraySettings
             .Select(static option => option.Name),
         .. EngineSettings.AddressKeys,
         .. HostSettings.OwnKeys,
+    ];
+
+    private static readonly string[] Children =
+    [
+        .. ((PropertyInfo[])
+        [
+            .. typeof(TransportSecurity).GetProperties(), .. typeof(BackupSchedule).GetProperties(),
+            .. typeof(GroupOptions).GetProperties(), .. typeof(SnapshotOptions).GetProperties(),
+            .. typeof(HotStuffOptions).GetProperties(), .. typeof(ClockBound).GetProperties(),
+            .. typeof(DocumentOptions).GetProperties(), .. typeof(NamedDocumentOptions).GetProperties(),
+        ]).Select(static option => option.Name),
+        nameof(GroupOptions.HotStuff),
     ];
 
     internal static void Report(SettingsBinder binder, CoreEngineBuilder builder)
@@ -47,11 +61,12 @@ internal static class StraySettings
     {
         string[] parts = path.Split(':');
         int depth = Array.FindIndex(parts, static part => Is(part, StrayName.Product));
+        string[] children = [.. builder.Groups.Keys, .. builder.Documents.Keys, .. Children];
         return depth switch
         {
             0 => null,
-            > 0 => StrayName.KeyOf(string.Join(':', parts[depth..]), value, Keys),
-            _ => StrayName.KeyOf(path, value, Keys) ?? (IsBeside(parts, builder) ? path : null),
+            > 0 => StrayName.KeyOf(string.Join(':', parts[depth..]), value, Keys, children),
+            _ => StrayName.KeyOf(path, value, Keys, children) ?? (IsBeside(parts, builder) ? path : null),
         };
     }
 

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Linq;
 
 namespace CoreEngine.Settings;
@@ -15,10 +14,11 @@ internal static class StrayName
         "ShardCores", "Cores",
     ];
 
-    /// <returns>The key that the name resembles, with ':' before each word of a child. Null if there is none.</returns>
-    internal static string? KeyOf(string name, string value, IReadOnlyCollection<string> keys)
+    /// <param name="children">The names that can occur below a key, some of which have several words.</param>
+    /// <returns>The key that the name resembles, with ':' before each child. Null if there is none.</returns>
+    internal static string? KeyOf(string name, string value, string[] keys, params string[] children)
     {
-        string[] words = name.Split(['_', ':', '.', '-', ' '], StringSplitOptions.RemoveEmptyEntries);
+        string[] words = WordsOf(name);
         int start = words switch
         {
             [['C' or 'c', ..] first, ..] when Distance(first, Product) <= 2 => 1,
@@ -29,18 +29,23 @@ internal static class StrayName
         // Kubernetes describes a service named coreengine-peers in variables such as COREENGINE_PEERS_PORT.
         bool isServiceLink = words.Contains("SERVICE") || words.SkipLast(1).Contains("PORT")
             || (words is [.., "PORT"] && value.Contains("://", StringComparison.Ordinal));
-        for (int end = words.Length; end > start && !isServiceLink; end--)
+        if (isServiceLink || Take(words[start..], keys) is not ({ } found, var rest))
         {
-            string joined = string.Concat(words[start..end]);
-            if (keys.FirstOrDefault(key => key.Equals(joined, StringComparison.OrdinalIgnoreCase)) is { } found)
-            {
-                return Parents.Contains(found, StringComparer.OrdinalIgnoreCase)
-                    ? string.Join(':', words[end..].Prepend(found))
-                    : MeansKey(found, string.Concat(words[end..])) ? found : null;
-            }
+            return null;
         }
 
-        return null;
+        if (!Parents.Contains(found, StringComparer.OrdinalIgnoreCase))
+        {
+            return MeansKey(found, string.Concat(rest)) ? found : null;
+        }
+
+        while (rest is [var word, .. var others])
+        {
+            (string child, rest) = Take(rest, children) ?? (word, others);
+            found += $":{child}";
+        }
+
+        return found;
     }
 
     /// <summary>Whether a stray value equals the real setting, or the host or port in it.</summary>
@@ -64,6 +69,16 @@ internal static class StrayName
 
         return row[^1];
     }
+
+    private static string[] WordsOf(string name) =>
+        name.Split(['_', ':', '.', '-', ' '], StringSplitOptions.RemoveEmptyEntries);
+
+    /// <summary>Finds the name that most of the first words spell, and the words after it.</summary>
+    private static (string, string[])? Take(string[] words, string[] names) => (
+        from end in Enumerable.Range(1, words.Length).Reverse()
+        from name in names
+        where string.Concat(WordsOf(name)).Equals(string.Concat(words[..end]), StringComparison.OrdinalIgnoreCase)
+        select ((string, string[])?)(name, words[end..])).FirstOrDefault();
 
     /// <summary>REPLICA_ID is another name for the key Replica, but REPLICA_COUNT is something else.</summary>
     private static bool MeansKey(string key, string rest) => (key.ToUpperInvariant(), rest.ToUpperInvariant())

@@ -144,7 +144,7 @@ internal static class ToolTargets
     private static bool Settings(ReadOnlySpan<byte> bytes)
     {
         var complaints = new Complaints("settings");
-        _ = ReplicaConfigReader.Read(bytes, complaints);
+        _ = ReplicaConfigReader.Read(bytes.ToArray(), complaints);
         return !complaints.Any;
     }
 

@@ -71,7 +71,8 @@ internal static class RunCommand
 
         using var console = new ReplicaConsole();
         stop.Hangup = () => console.Log(HangupNote);
-        EngineOptions options = adjust(config.ToEngineOptions(console.Log) with { Join = config.Join || joins });
+        EngineOptions options =
+            adjust(config.ToEngineOptions(console.Log) with { Join = config.Options.Join || joins });
         try
         {
             if (await RunAsync(config, options, keys, console, stop.Token) is not { } fault)
@@ -112,7 +113,7 @@ internal static class RunCommand
             options.Layout is null ? await Engine.OpenAsync(options, stop) : await start.OpenAsync(stop);
         var machine = new KeyValueMachine(new KeyValueStoreOptions()) { IsByzantine = config.IsHotStuff };
         GroupOptions protocol = keys is null ? GroupOptions.Raft()
-            : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)
+            : config.IsHotStuff ? GroupOptions.HotStuff(keys.Keys, config.HotStuff)
             : GroupOptions.Raft(keys.Keys);
         var snapshots = new SnapshotOptions
         {
@@ -123,7 +124,7 @@ internal static class RunCommand
         long heapBytes = HeapLimit.Bytes;
         engine.Host.Options.Budget!.CountsWholeHeap = true;
         var memory = new MemoryBudget(
-            machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards)
+            machine.Store, heapBytes, config.MaxMemoryBytes, config.Options.Peers.Count * config.Options.Shards)
         {
             HeapInUse = engine.Host.Options.Budget.Measure,
         };
@@ -149,7 +150,7 @@ internal static class RunCommand
 
         console.Print(
             $"{ReplicaConsole.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
-            + $"replicas at {config.Listen}, "
+            + $"replicas at {config.Options.Listen}, "
             + $"acknowledges at {group.Durability}");
         return await ServeAsync(engine, group, console, stop);
     }

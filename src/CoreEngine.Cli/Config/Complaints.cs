@@ -15,10 +15,10 @@ internal sealed class Complaints(string source)
     /// <summary>Adds an error about a setting: what is wrong, then what to do.</summary>
     internal void Add(string setting, string complaint, int line = 0)
     {
-        if (_lines.Count < LinesMax)
+        string text = $"{source}{(line > 0 ? $", line {line}" : "")}: {setting}: {complaint}";
+        if (_lines.Count < LinesMax && !_lines.Contains(text))
         {
-            string place = line > 0 ? $"{source}, line {line}" : source;
-            _lines.Add($"{place}: {setting}: {complaint}");
+            _lines.Add(text);
         }
     }
 

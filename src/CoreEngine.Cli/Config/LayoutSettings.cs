@@ -22,9 +22,9 @@ internal static class LayoutSettings
             return 0;
         }
 
-        complaints.Require(config.Peers is [], "peers", Conflict);
-        complaints.Require(!config.Join, "join", Conflict);
-        complaints.Require(config.Advertise is null, "advertise", Conflict);
+        complaints.Require(config.Options.Peers is [], "peers", Conflict);
+        complaints.Require(!config.Options.Join, "join", Conflict);
+        complaints.Require(config.Options.Advertise is null, "advertise", Conflict);
         complaints.Require(
             !config.IsHotStuff,
             "replicas",
@@ -36,7 +36,7 @@ internal static class LayoutSettings
             (key, error) => complaints.Add(key == "Replica" ? "replica or --replica" : key.ToLowerInvariant(), error));
     }
 
-    internal static ReplicaConfig Apply(ReplicaConfig config, uint self)
+    internal static EngineOptions Apply(EngineOptions config, uint self)
     {
         if (config.Layout is not { } layout)
         {
@@ -44,7 +44,7 @@ internal static class LayoutSettings
         }
 
         EndPoint own = layout.PeerOf(self).EndPoint;
-        IPAddress local = config.ToEngineOptions(static _ => { }).IsLoopbackOnly ? IPAddress.Loopback
+        IPAddress local = config.IsLoopbackOnly ? IPAddress.Loopback
             : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
         return config with
         {

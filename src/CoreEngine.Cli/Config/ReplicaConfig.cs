@@ -1,196 +1,159 @@
 using System;
-using System.Collections.Generic;
 using System.Net;
+using System.Text.Json;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Config;
 
-/// <summary>
-/// The settings of one replica, as the file holds them. Read and checked by <see cref="ReplicaConfigReader"/>.
-/// </summary>
-internal sealed record ReplicaConfig
+/// <summary>The settings of one replica. Each key of the file is named once, here, with its default.</summary>
+/// <param name="self">The ID to put in place of <c>{id}</c> and <c>{n}</c>, or 0.</param>
+/// <param name="pathOf">Reads the path under a key. It is empty if the key is absent.</param>
+internal sealed class ReplicaConfig(Setting file, uint self, Func<string, string> pathOf)
 {
-    /// <summary>This replica's ID.</summary>
-    internal uint Replica { get; init; }
+    internal static readonly IPEndPoint NoAddress = new(IPAddress.Loopback, 0);
 
-    /// <summary>The data directory, as an absolute path.</summary>
-    internal string Directory { get; init; } = string.Empty;
+    /// <summary>The settings of a file without keys.</summary>
+    internal static ReplicaConfig Defaults { get; } = ReplicaConfigReader.Read("{}"u8.ToArray(), new("defaults"))!;
 
-    /// <summary>The cluster that the directory must belong to; null accepts the stored ID.</summary>
-    internal ClusterId? Cluster { get; init; }
+    internal Setting File { get; } = file;
 
-    /// <summary>Where other replicas reach this one.</summary>
-    internal IPEndPoint Listen { get; init; } = new(IPAddress.Loopback, 0);
+    /// <summary>The engine's options. <see cref="LayoutSettings"/> completes them.</summary>
+    internal EngineOptions Options { get; set; } = ReadOptions(file, self, pathOf);
 
-    /// <summary>The address that other replicas connect to, if it is not <see cref="Listen"/>.</summary>
-    internal EndPoint? Advertise { get; init; }
+    internal uint Replica => Options.Replica;
 
-    /// <summary>Where RESP clients reach this one.</summary>
-    internal IPEndPoint Client { get; init; } = new(IPAddress.Loopback, 0);
+    /// <summary>Null if the file lists the peers.</summary>
+    internal ClusterLayout? Layout => Options.Layout;
+
+    /// <summary>Where RESP clients reach this replica.</summary>
+    internal IPEndPoint Client { get; } = file["client"]?.Endpoint(self) ?? NoAddress;
 
     /// <summary>Allows remote clients although their connections are not protected by TLS.</summary>
-    internal bool RemoteClientsInPlaintext { get; init; }
+    internal bool RemoteClientsInPlaintext { get; } = file["remoteClientsInPlaintext"]?.Flag() ?? false;
 
     /// <summary>The client port's PEM certificate chain. Empty for plaintext.</summary>
-    internal string ClientTlsCertificate { get; init; } = string.Empty;
+    internal string ClientTlsCertificate { get; } = pathOf("clientTlsCertificate");
 
-    /// <summary>The PEM private key of that certificate.</summary>
-    internal string ClientTlsKey { get; init; } = string.Empty;
+    internal string ClientTlsKey { get; } = pathOf("clientTlsKey");
 
     /// <summary>The passwords that allow reads and writes. Empty if none is needed.</summary>
-    internal string ClientPasswordFile { get; init; } = string.Empty;
+    internal string ClientPasswordFile { get; } = pathOf("clientPasswordFile");
 
     /// <summary>The passwords that also allow administration. Empty if none is needed.</summary>
-    internal string AdminPasswordFile { get; init; } = string.Empty;
-
-    /// <summary>Where the cluster's backups are kept. An empty replica forms no cluster beside one of them.</summary>
-    internal string BackupDirectory { get; init; } = string.Empty;
+    internal string AdminPasswordFile { get; } = pathOf("adminPasswordFile");
 
     internal bool IsClientPortSecure => ClientTlsCertificate.Length > 0 && ClientPasswordFile.Length > 0;
 
-    internal IReadOnlyList<Peer> Peers { get; init; } = [];
+    /// <summary>How often certificates and passwords are checked for changes.</summary>
+    internal int TlsReloadSeconds { get; } = ReadReloadSeconds(file);
 
-    /// <summary>Null if the file lists the peers.</summary>
-    internal ClusterLayout? Layout { get; init; }
-
-    /// <summary>Whether this replica waits to be added to an existing cluster by 'coreengine admin add'.</summary>
-    internal bool Join { get; init; }
-
-    internal string? Zone { get; init; }
-
-    internal IReadOnlyList<string> PreferredZones { get; init; } = [];
-
-    internal bool LeaderFollowsWriters { get; init; }
-
-    internal int? GridFailures { get; init; }
-
-    internal int? InSyncTimeoutMs { get; init; }
-
-    internal int MinInSync { get; init; } = 3;
-
-    internal int HeartbeatMs { get; init; } = 50;
-
-    internal int ElectionMinMs { get; init; } = 300;
-
-    internal int ElectionMaxMs { get; init; } = 600;
-
-    /// <summary>After this an undecided write is answered -UNKNOWN. Redis clients resend after five seconds.</summary>
-    internal int ProposalTimeoutMs { get; init; } = 3500;
-
-    /// <summary>Microseconds that a shard with nothing to do looks for work before it sleeps; 0: none.</summary>
-    internal int SpinMicros { get; init; }
-
-    /// <summary>Batch delay for small writes, in microseconds; 0 disables it.</summary>
-    internal int GatherMicros { get; init; }
-
-    /// <summary>Bytes of a log segment, as the directory was formatted with.</summary>
-    internal long SegmentBytes { get; init; } = 64L * 1024 * 1024;
-
-    /// <summary>Shards, as the directory was formatted with.</summary>
-    internal int Shards { get; init; } = 1;
-
-    /// <summary>The core of each shard's thread; null: the scheduler decides.</summary>
-    internal IReadOnlyList<int>? Cores { get; init; }
-
-    /// <summary>The log's disk I/O backend.</summary>
-    internal DiskRing DiskRing { get; init; }
-
-    /// <summary>The transport between replicas.</summary>
-    internal PeerTransport PeerTransport { get; init; }
-
-    /// <summary>PEM: this replica's certificate, as an absolute path; empty: links are plaintext.</summary>
-    internal string TlsCertificate { get; init; } = string.Empty;
-
-    /// <summary>PEM: its private key.</summary>
-    internal string TlsKey { get; init; } = string.Empty;
-
-    /// <summary>PEM: the root certificates that peers' certificates must chain to.</summary>
-    internal string TlsTrust { get; init; } = string.Empty;
-
-    /// <summary>How often these files are checked for changes.</summary>
-    internal int TlsReloadSeconds { get; init; } = 10;
-
-    /// <summary>Whether peer connections are authenticated with TLS.</summary>
-    internal bool HasTls => TlsCertificate.Length + TlsKey.Length + TlsTrust.Length > 0;
-
-    /// <summary>The provider of libfabric, if that is the transport.</summary>
-    internal string FabricProvider { get; init; } = "shm";
-
-    /// <summary>The fabric's network interface, address or domain; null uses the listen address.</summary>
-    internal string? FabricInterface { get; init; }
-
-    /// <summary>Allows unencrypted data between replicas outside loopback.</summary>
-    internal bool TrustedNetwork { get; init; }
+    /// <summary>Where the cluster's backups are kept. An empty replica forms no cluster beside one of them.</summary>
+    internal string BackupDirectory { get; } = pathOf("backupDirectory");
 
     /// <summary>The maximum number of concurrent RESP connections.</summary>
-    internal int ConnectionsMax { get; init; } = 1024;
+    internal int ConnectionsMax { get; } = file["connectionsMax"]?.Whole() ?? 1024;
 
     /// <summary>The limit on keys and values; null derives it from the heap limit.</summary>
-    internal long? MaxMemoryBytes { get; init; }
+    internal long? MaxMemoryBytes { get; } = file["maxMemoryBytes"]?.Number(1 << 20, 1 << 30);
 
-    internal long? MemoryBudgetBytes { get; init; }
+    internal int? DocumentCopies { get; } = file["documentCopies"]?.Whole(1, Limits.ReplicasMax);
 
-    /// <inheritdoc cref="DocumentOptions.Copies"/>
-    internal int? DocumentCopies { get; init; }
+    internal long RetainLogSeconds { get; } = file["retainLogSeconds"]?.Whole(0) ?? 0;
 
-    /// <inheritdoc cref="SnapshotOptions.RetainFor"/>
-    internal long RetainLogSeconds { get; init; }
+    internal long RetainLogBytes { get; } = file["retainLogBytes"]?.Number(0) ?? 0;
 
-    /// <inheritdoc cref="SnapshotOptions.RetainBytes"/>
-    internal long RetainLogBytes { get; init; }
+    internal bool IsHotStuff { get; } = file["protocol"]?.Choice(("raft", false), ("hotstuff", true)) ?? false;
 
-    internal bool IsHotStuff { get; init; }
+    /// <summary>The key directory. Empty if the group is unsigned.</summary>
+    internal string Keys { get; } = pathOf("keys");
 
-    /// <summary>The key directory, as an absolute path. Empty if the group is unsigned.</summary>
-    internal string Keys { get; init; } = string.Empty;
-
-    internal int RoundsPerLeader { get; init; }
-
-    internal bool AllowUnauthenticatedPeers { get; init; }
-
-    internal HotStuffOptions? ToHotStuffOptions() => IsHotStuff
-        ? new() { RoundsPerLeader = RoundsPerLeader, AllowUnauthenticatedPeers = AllowUnauthenticatedPeers }
-        : null;
-
-    /// <summary>The engine's options.</summary>
-    internal EngineOptions ToEngineOptions(Action<string> log) => new()
+    internal HotStuffOptions HotStuff { get; } = new()
     {
-        Replica = Replica,
-        Directory = Directory,
-        Cluster = Cluster,
-        Listen = Listen,
-        Advertise = Advertise,
-        Peers = Peers,
-        Layout = Layout,
-        Join = Join,
-        Zone = Zone,
-        PreferredZones = PreferredZones,
-        LeaderFollowsWriters = LeaderFollowsWriters,
-        GridFailures = GridFailures,
-        InSyncTimeout = InSyncTimeoutMs is { } lagMs ? TimeSpan.FromMilliseconds(lagMs) : null,
-        MinInSync = MinInSync,
-        Heartbeat = TimeSpan.FromMilliseconds(HeartbeatMs),
-        ElectionMin = TimeSpan.FromMilliseconds(ElectionMinMs),
-        ElectionMax = TimeSpan.FromMilliseconds(ElectionMaxMs),
-        ProposalTimeout = TimeSpan.FromMilliseconds(ProposalTimeoutMs),
-        SpinFor = TimeSpan.FromMicroseconds(SpinMicros),
-        MemoryBudgetBytes = MemoryBudgetBytes,
-        GatherFor = TimeSpan.FromMicroseconds(GatherMicros),
-        SegmentBytes = SegmentBytes,
-        Shards = Shards,
-        ShardCores = Cores,
-        DiskRing = DiskRing,
-        PeerTransport = PeerTransport,
-        TransportSecurity = !HasTls ? null : new TransportSecurity
-        {
-            CertificateFile = TlsCertificate,
-            KeyFile = TlsKey,
-            TrustFile = TlsTrust,
-            ReloadEvery = TimeSpan.FromSeconds(TlsReloadSeconds),
-        },
-        TrustedNetwork = TrustedNetwork,
-        FabricProvider = FabricProvider,
-        FabricInterface = FabricInterface,
-        Log = log,
+        RoundsPerLeader = file["roundsPerLeader"]?.Whole(0) ?? 0,
+        AllowUnauthenticatedPeers = file["allowUnauthenticatedPeers"]?.Flag() ?? false,
     };
+
+    internal EngineOptions ToEngineOptions(Action<string> log) => Options with { Log = log };
+
+    private static EngineOptions ReadOptions(Setting file, uint self, Func<string, string> pathOf)
+    {
+        var usual = new EngineOptions
+        {
+            Replica = (uint)(file["replica"]?.Number(0, uint.MaxValue) ?? 0),
+            Directory = pathOf("directory"),
+            Cluster = file["cluster"] is { } cluster ? ReadCluster(cluster) : null,
+            Listen = file["listen"]?.Endpoint(self) ?? NoAddress,
+            Advertise = file["advertise"]?.RemoteEndpoint(),
+            Peers = file["peers"]?.List(
+                """a list: [ { "replica": 2, "address": "127.0.0.1:7102" }, ... ]""", ReadPeer) ?? [],
+        };
+        (int? replicas, string? address) = (file["replicas"]?.Whole(1, Limits.ReplicasMax), file["address"]?.Text());
+        var tls = new TransportSecurity
+        {
+            CertificateFile = pathOf("tlsCertificate"),
+            KeyFile = pathOf("tlsKey"),
+            TrustFile = pathOf("tlsTrust"),
+            ReloadEvery = TimeSpan.FromSeconds(ReadReloadSeconds(file)),
+        };
+        return usual with
+        {
+            Layout = replicas is null && address is null ? null : new(replicas ?? 0, address ?? ""),
+            Join = file["join"]?.Flag() ?? false,
+            TransportSecurity = tls is { CertificateFile: "", KeyFile: "", TrustFile: "" } ? null : tls,
+            TrustedNetwork = file["trustedNetwork"]?.Flag() ?? false,
+            Heartbeat = file["heartbeatMs"]?.Milliseconds() ?? usual.Heartbeat,
+            ElectionMin = file["electionMinMs"]?.Milliseconds() ?? usual.ElectionMin,
+            ElectionMax = file["electionMaxMs"]?.Milliseconds() ?? usual.ElectionMax,
+
+            // After this an undecided write is answered -UNKNOWN. Redis clients resend after five seconds.
+            ProposalTimeout = file["proposalTimeoutMs"]?.Milliseconds() ?? TimeSpan.FromMilliseconds(3500),
+            SpinFor = TimeSpan.FromMicroseconds(file["spinMicros"]?.Whole() ?? 0),
+            GatherFor = TimeSpan.FromMicroseconds(file["gatherMicros"]?.Whole() ?? 0),
+            SegmentBytes = file["segmentBytes"]?.Number(0) ?? usual.SegmentBytes,
+            MemoryBudgetBytes = file["memoryBudgetBytes"]?.Number(1 << 20),
+            Shards = file["shards"]?.Whole() ?? usual.Shards,
+            ShardCores = file["cores"]?.List("a list of whole numbers, such as [2, 3]", static it => it.Whole()),
+            DiskRing = file["diskRing"]?.Choice(
+                ("auto", DiskRing.Auto), ("portable", DiskRing.Portable), ("io_uring", DiskRing.IoUring)) ?? default,
+            PeerTransport = file["peerTransport"]?.Choice(
+                ("auto", PeerTransport.Auto), ("pipelines", PeerTransport.Pipelines),
+                ("io_uring", PeerTransport.IoUring), ("fabric", PeerTransport.Fabric)) ?? default,
+            FabricProvider = file["fabricProvider"]?.Text() ?? usual.FabricProvider,
+            FabricInterface = file["fabricInterface"]?.Text(),
+            Zone = file["zone"] is { } zone ? ReadZone(zone, self) : null,
+            PreferredZones = file["preferredZones"] is { } zones ? ReadTexts(zones) : [],
+            LeaderFollowsWriters = file["leaderFollowsWriters"]?.Flag() ?? false,
+            GridFailures = file["gridFailures"]?.Whole(),
+            InSyncTimeout = file["inSyncTimeoutMs"]?.Milliseconds(),
+            MinInSync = file["minInSync"]?.Whole() ?? usual.MinInSync,
+        };
+    }
+
+    private static int ReadReloadSeconds(Setting file) => file["tlsReloadSeconds"]?.Whole() ?? 10;
+
+    private static ClusterId? ReadCluster(Setting cluster) => ClusterName.Parse(cluster.Text())
+        ?? cluster.Expect<ClusterId?>("the 32 hexadecimal digits that 'coreengine format' printed, or a name", null);
+
+    private static string[] ReadTexts(Setting list) =>
+        list.List("a list of strings, in square brackets", static it => it.Text());
+
+    /// <summary>A file that all replicas share lists the zones, which the IDs take in turn.</summary>
+    private static string ReadZone(Setting zone, uint self) => zone.Kind != JsonValueKind.Array ? zone.Text()
+        : ReadTexts(zone) is [_, ..] zones && self > 0 ? zones[(self - 1) % zones.Length]
+        : zone.Reject("must be this replica's zone or, with replicas and address, a list of zones by replica ID", "");
+
+    private static Peer ReadPeer(Setting peer)
+    {
+        if (peer.Kind != JsonValueKind.Object)
+        {
+            return peer.Reject("""each element must be { "replica": ..., "address": ... }""", new Peer(0, NoAddress));
+        }
+
+        (long? replica, EndPoint? address) =
+            (peer["replica"]?.Number(0, uint.MaxValue), peer["address"]?.RemoteEndpoint());
+        peer.Keys.FindAll(key => !peer.Fields.ContainsKey(key))
+            .ForEach(key => peer.Complain("is missing; a peer needs replica and address", key));
+        peer.RejectUnknownKeys("is not a peer setting; a peer has replica and address");
+        return new Peer((uint)(replica ?? 0), address ?? NoAddress);
+    }
 }

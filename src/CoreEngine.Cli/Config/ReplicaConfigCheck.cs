@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
@@ -12,9 +13,6 @@ internal static class ReplicaConfigCheck
 {
     private const int MillisecondsMax = 3_600_000;
     private const long SegmentStep = 1024 * 1024;
-    private const int ShardsTop = 64;
-    private const int ConnectionsTop = 65_536;
-    private const int TlsReloadSecondsMax = 86_400;
     private const string Plaintext = "plaintext is allowed only on loopback; use 127.0.0.1 or [::1], or ";
     private const string Trust = "set trustedNetwork to true if nobody else can read or send on this network";
     private const string ClientRemedy = Plaintext + "set remoteClientsInPlaintext to true if everyone "
@@ -23,14 +21,17 @@ internal static class ReplicaConfigCheck
 
     internal static void Verify(ReplicaConfig config, Complaints complaints, bool needsDirectory = true)
     {
+        EngineOptions options = config.Options;
         complaints.Require(config.Replica > 0, "replica", "is 0; replica IDs start at 1");
-        VerifyTimes(config, complaints);
-        VerifySizes(config, complaints);
-        VerifyTls(config, complaints);
+        VerifyTimes(options, complaints);
+        VerifySizes(options, complaints);
+        VerifyRange("connectionsMax", config.ConnectionsMax, 65_536, "", complaints);
+        VerifyRange("tlsReloadSeconds", config.TlsReloadSeconds, 86_400, "", complaints);
+        VerifyTls(options.TransportSecurity, complaints);
         VerifyProtocol(config, complaints);
-        VerifyNetwork(config, complaints);
+        VerifyNetwork(options, complaints);
         OptionsCheck.Collect(
-            () => OptionsCheck.VerifyZones(config.ToEngineOptions(static _ => { })),
+            () => OptionsCheck.VerifyZones(options),
             (option, error) => complaints.Add(KeyOf(option), error));
         complaints.Require(
             (config.ClientTlsCertificate.Length == 0) == (config.ClientTlsKey.Length == 0),
@@ -49,26 +50,24 @@ internal static class ReplicaConfigCheck
             VerifyLoopback("client", config.Client, ClientRemedy, complaints);
         }
 
-        VerifyPeers(config, complaints);
-        if (needsDirectory && !Directory.Exists(config.Directory))
-        {
-            string command = config.ToEngineOptions(static _ => { }).FormatCommand;
-            complaints.Add("directory", $"{config.Directory} does not exist; create it with '{command}'");
-        }
+        VerifyPeers(options, config.Client, complaints);
+        complaints.Require(
+            !needsDirectory || Directory.Exists(options.Directory),
+            "directory",
+            $"{options.Directory} does not exist; create it with '{options.FormatCommand}'");
     }
 
     private static string KeyOf(string option) => option == nameof(EngineOptions.InSyncTimeout)
         ? "inSyncTimeoutMs"
         : char.ToLowerInvariant(option[0]) + option[1..];
 
-    private static void VerifyNetwork(ReplicaConfig config, Complaints complaints)
+    private static void VerifyNetwork(EngineOptions config, Complaints complaints)
     {
-        string? provider = config.PeerTransport == PeerTransport.Fabric ? config.FabricProvider : null;
         complaints.Require(
-            provider is not null || config.FabricInterface is null,
+            config.FabricProviderInUse is not null || config.FabricInterface is null,
             "fabricInterface",
             "applies only to the fabric transport; remove it, or set peerTransport to \"fabric\"");
-        string? remedy = LoopbackRule.CauseOf(config.HasTls, config.TrustedNetwork, provider) switch
+        string? remedy = config.LoopbackCause switch
         {
             LoopbackCause.Plaintext => $"{Plaintext}set tlsCertificate, tlsKey and tlsTrust, or {Trust}",
             LoopbackCause.Fabric => $"the fabric transport does not encrypt data, even with TLS; {Trust}",
@@ -101,97 +100,79 @@ internal static class ReplicaConfigCheck
         if (!config.IsHotStuff)
         {
             const string Remedy = "applies only to HotStuff; remove it, or set protocol to \"hotstuff\"";
-            complaints.Require(config.RoundsPerLeader == 0, "roundsPerLeader", Remedy);
-            complaints.Require(!config.AllowUnauthenticatedPeers, "allowUnauthenticatedPeers", Remedy);
+            complaints.Require(config.HotStuff.RoundsPerLeader == 0, "roundsPerLeader", Remedy);
+            complaints.Require(!config.HotStuff.AllowUnauthenticatedPeers, "allowUnauthenticatedPeers", Remedy);
             return;
         }
 
         complaints.Require(
             config.Keys.Length > 0, "keys", "is missing; HotStuff needs the directory that 'coreengine keys' creates");
         complaints.Require(
-            config.HasTls || config.AllowUnauthenticatedPeers,
+            config.Options.TransportSecurity is not null || config.HotStuff.AllowUnauthenticatedPeers,
             "tlsCertificate",
             "is missing; HotStuff needs TLS (see 'coreengine certificates'), or allowUnauthenticatedPeers for a test");
     }
 
-    private static void VerifyTimes(ReplicaConfig config, Complaints complaints)
+    private static void VerifyTimes(EngineOptions options, Complaints complaints)
     {
-        VerifyRange("heartbeatMs", config.HeartbeatMs, complaints);
-        VerifyRange("electionMinMs", config.ElectionMinMs, complaints);
-        VerifyRange("electionMaxMs", config.ElectionMaxMs, complaints);
-        VerifyRange("proposalTimeoutMs", config.ProposalTimeoutMs, complaints);
+        long least = 3 * Ms("heartbeatMs", options.Heartbeat);
+        (long min, long max) = (Ms("electionMinMs", options.ElectionMin), Ms("electionMaxMs", options.ElectionMax));
+        _ = Ms("proposalTimeoutMs", options.ProposalTimeout);
+        Micros("spinMicros", options.SpinFor.TotalMicroseconds, 1000);
+        Micros("gatherMicros", options.GatherFor.TotalMicroseconds, 100_000);
         complaints.Require(
-            config.SpinMicros is >= 0 and <= 1000,
-            "spinMicros",
-            $"is {config.SpinMicros}, must be from 0 to 1000 microseconds");
-        complaints.Require(
-            config.GatherMicros is >= 0 and <= 100_000,
-            "gatherMicros",
-            $"is {config.GatherMicros}, must be from 0 to 100000 microseconds");
-        long least = 3L * config.HeartbeatMs;
-        complaints.Require(
-            config.ElectionMinMs >= least,
+            min >= least,
             "electionMinMs",
-            $"is {config.ElectionMinMs}, must be at least three heartbeats ({least}), or followers campaign against "
-                + $"a healthy leader; "
-            + "raise it or lower heartbeatMs");
+            $"is {min}, must be at least three heartbeats ({least}), or followers campaign against a healthy leader; "
+                + "raise it or lower heartbeatMs");
         complaints.Require(
-            config.ElectionMaxMs > config.ElectionMinMs,
+            max > min,
             "electionMaxMs",
-            $"is {config.ElectionMaxMs}, must be above electionMinMs ({config.ElectionMinMs}), or all replicas "
-                + $"campaign at once; "
-            + "twice electionMinMs is a good value");
+            $"is {max}, must be above electionMinMs ({min}), or all replicas campaign at once; twice electionMinMs is "
+                + "a good value");
+
+        long Ms(string key, TimeSpan time)
+        {
+            VerifyRange(key, (long)time.TotalMilliseconds, MillisecondsMax, " milliseconds", complaints);
+            return (long)time.TotalMilliseconds;
+        }
+
+        void Micros(string key, double value, int top) =>
+            complaints.Require(value >= 0 && value <= top, key, $"is {value}, must be from 0 to {top} microseconds");
     }
 
-    private static void VerifyRange(string setting, int value, Complaints complaints) => complaints.Require(
-        value is >= 1 and <= MillisecondsMax, setting, $"is {value}; use 1 to {MillisecondsMax} milliseconds");
+    private static void VerifyRange(string key, long value, int top, string rest, Complaints complaints) =>
+        complaints.Require(value >= 1 && value <= top, key, $"is {value}; use 1 to {top}{rest}");
 
-    private static void VerifySizes(ReplicaConfig config, Complaints complaints)
+    private static void VerifySizes(EngineOptions config, Complaints complaints)
     {
+        const int CoresMax = IO.Ring.NativeMethods.CoresMax;
         complaints.Require(
             config.SegmentBytes >= SegmentStep && config.SegmentBytes % SegmentStep == 0,
             "segmentBytes",
             $"is {config.SegmentBytes}, must be a multiple of 1048576 (1 MiB), the same as given to 'coreengine "
                 + $"format'");
+        VerifyRange("shards", config.Shards, 64, ", the same as given to 'coreengine format'", complaints);
         complaints.Require(
-            config.Shards is >= 1 and <= ShardsTop,
-            "shards",
-            $"is {config.Shards}; use 1 to {ShardsTop}, the same as given to 'coreengine format'");
-        complaints.Require(
-            config.Cores is null || config.Cores.Count == config.Shards,
+            config.ShardCores is null || config.ShardCores.Count == config.Shards,
             "cores",
-            $"lists {config.Cores?.Count} core(s) for {config.Shards} shard(s); list one per shard, or omit it");
+            $"lists {config.ShardCores?.Count} core(s) for {config.Shards} shard(s); list one per shard, or omit it");
         complaints.Require(
-            config.Cores is null || config.Cores.All(static core => core is >= 0 and < IO.Ring.NativeMethods.CoresMax),
+            config.ShardCores?.All(static core => core is >= 0 and < CoresMax) != false,
             "cores",
-            $"must be from 0 to {IO.Ring.NativeMethods.CoresMax - 1}; lscpu lists the available cores");
-        complaints.Require(
-            config.ConnectionsMax is >= 1 and <= ConnectionsTop,
-            "connectionsMax",
-            $"is {config.ConnectionsMax}; use 1 to {ConnectionsTop}");
+            $"must be from 0 to {CoresMax - 1}; lscpu lists the available cores");
     }
 
-    private static void VerifyTls(ReplicaConfig config, Complaints complaints)
+    private static void VerifyTls(TransportSecurity? tls, Complaints complaints)
     {
-        foreach ((string setting, string path) in new[]
+        (string, string)[] files = tls is null ? []
+            : [("tlsCertificate", tls.CertificateFile), ("tlsKey", tls.KeyFile), ("tlsTrust", tls.TrustFile)];
+        foreach ((string setting, string path) in files)
         {
-            ("tlsCertificate", config.TlsCertificate), ("tlsKey", config.TlsKey), ("tlsTrust", config.TlsTrust),
-        })
-        {
-            complaints.Require(
-                !config.HasTls || path.Length > 0,
-                setting,
-                "is missing; tlsCertificate, tlsKey and tlsTrust must be set together");
-            complaints.Require(
-                path.Length == 0 || File.Exists(path),
-                setting,
-                $"{path} does not exist; 'coreengine certificates' creates test certificates");
+            complaints.Require(File.Exists(path), setting, path.Length == 0
+                ? "is missing; tlsCertificate, tlsKey and tlsTrust must be set together"
+                : $"{path} does not exist; 'coreengine certificates' creates test certificates");
         }
-
-        complaints.Require(
-            config.TlsReloadSeconds is >= 1 and <= TlsReloadSecondsMax,
-            "tlsReloadSeconds",
-            $"is {config.TlsReloadSeconds}; use 1 to {TlsReloadSecondsMax}");
     }
 
     private static void VerifyLoopback(string setting, EndPoint? endpoint, string remedy, Complaints complaints) =>
@@ -200,19 +181,19 @@ internal static class ReplicaConfigCheck
         setting,
         $"{endpoint} is not a loopback address, and {remedy}");
 
-    private static void VerifyPeers(ReplicaConfig config, Complaints complaints)
+    private static void VerifyPeers(EngineOptions config, IPEndPoint client, Complaints complaints)
     {
         complaints.Require(
             config.Peers.Count < Limits.ReplicasMax, "peers",
             $"lists {config.Peers.Count} replicas; the limit is {Limits.ReplicasMax - 1}");
         complaints.Require(
-            !config.Listen.Equals(config.Client), "client",
-            $"{config.Client} is also 'listen'; give clients a port of their own");
+            !config.Listen.Equals(client), "client",
+            $"{client} is also 'listen'; give clients a port of their own");
         complaints.Require(
             config.Advertise is null || !MemberAddress.IsWildcard(config.Advertise), "advertise",
             $"{config.Advertise} is a wildcard; use an address that the other replicas can connect to");
         var replicas = new HashSet<uint> { config.Replica };
-        var addresses = new HashSet<EndPoint> { config.Listen, config.Advertise ?? config.Listen, config.Client };
+        var addresses = new HashSet<EndPoint> { config.Listen, config.Advertise ?? config.Listen, client };
         foreach (Peer peer in config.Peers)
         {
             complaints.Require(peer.Replica > 0, "peers.replica", "is 0; replica IDs start at 1");

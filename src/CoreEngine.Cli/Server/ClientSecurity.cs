@@ -37,7 +37,7 @@ internal sealed class ClientSecurity
         (_passwords, _certificate) = (LoadPasswords(), LoadCertificate());
     }
 
-    internal static ClientSecurity Open { get; } = new(new ReplicaConfig(), static _ => { });
+    internal static ClientSecurity Open { get; } = new(ReplicaConfig.Defaults, static _ => { });
 
     internal bool HasTls => _config.ClientTlsCertificate.Length > 0;
 

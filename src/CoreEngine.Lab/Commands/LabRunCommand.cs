@@ -42,7 +42,7 @@ internal static class LabRunCommand
         Syntax.Check(
             path is null || !config.IsHotStuff, "--protocol-trace: records only Raft; omit it for a HotStuff replica");
         Syntax.Check(
-            path is null || config is { Zone: null, InSyncTimeoutMs: null },
+            path is null || config.Options is { Zone: null, InSyncTimeout: null },
             "--protocol-trace: cannot record membership changes; omit it with zone or inSyncTimeoutMs");
         using ProcessTrace? trace = ProtocolTraceFile.Append(path);
         return await RunCommand.RunAsync(parsed, config, options => options with
@@ -54,7 +54,7 @@ internal static class LabRunCommand
 
     private static EngineTaps Equivocating(ReplicaConfig config)
     {
-        if (config is not { IsHotStuff: true, Cluster: { } cluster })
+        if (config is not { IsHotStuff: true, Options.Cluster: { } cluster })
         {
             throw new BadInputException("--equivocate: needs a HotStuff configuration that sets \"cluster\"");
         }

@@ -79,7 +79,7 @@ internal static class AdminCalls
     internal static ServerProcess FormatJoiner(
         ScratchDirectory directory, uint replica, string founder, out IPEndPoint listen, bool hasField = true)
     {
-        ReplicaConfig member = ReplicaConfigReader.Load(founder);
+        EngineOptions member = ReplicaConfigReader.Load(founder).Options;
         var joiner = ServerProcess.OnLoopback(directory.Path, replica);
         listen = joiner.Listen!;
         Engine.Format(joiner.DataDirectory, member.Cluster!.Value, replica, member.SegmentBytes);
@@ -89,8 +89,9 @@ internal static class AdminCalls
               "replica": {{replica}}, "directory": "{{Path.GetFileName(joiner.DataDirectory)}}",
               "cluster": "{{member.Cluster}}", "listen": "{{listen}}", "client": "{{joiner.Client}}",
               "segmentBytes": {{member.SegmentBytes}}, "join": {{(hasField ? "true" : "false")}},
-              "electionMinMs": {{member.ElectionMinMs}}, "electionMaxMs": {{member.ElectionMaxMs}},
-              "proposalTimeoutMs": {{member.ProposalTimeoutMs}},
+              "electionMinMs": {{member.ElectionMin.TotalMilliseconds}},
+              "electionMaxMs": {{member.ElectionMax.TotalMilliseconds}},
+              "proposalTimeoutMs": {{member.ProposalTimeout.TotalMilliseconds}},
               "peers": [{{string.Join(", ", peers.Select(static peer =>
                   $$"""{ "replica": {{peer.Replica}}, "address": "{{peer.Address}}" }"""))}}]
             }

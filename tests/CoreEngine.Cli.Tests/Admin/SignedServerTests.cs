@@ -60,7 +60,7 @@ public sealed class SignedServerTests : IDisposable
         (int code, string text) = await ToolAsync("verify", honest[2].DataDirectory);
         Assert.Matches(@"HotStuff, key epoch 2.* [1-9]\d* valid, 0 invalid", text);
         Assert.Equal(ExitCode.Ok, code);
-        var audit = new BlockAudit(ReplicaConfigReader.Load(honest[2].ConfigFile).Cluster!.Value, 1);
+        var audit = new BlockAudit(ReplicaConfigReader.Load(honest[2].ConfigFile).Options.Cluster!.Value, 1);
         using PortableIoRing ring = PortableIoRing.OpenReadOnly(honest[2].DataDirectory);
         _ = LogWalk.Run(ring, new Rewriter(audit), static _ => { });
         Assert.False(audit.Report(TextWriter.Null));
@@ -201,7 +201,7 @@ public sealed class SignedServerTests : IDisposable
         await UntilAsync(async () => !await RepliesAsync("REFUSED", first, "CE.ADMIN", "REMOVE", "4"));
         await VotersAsync(first, 1, 2, 3);
         await UntilAsync(() => RepliesAsync("OK", first, "SET", "key", "while removed"));
-        string address = $"{ReplicaConfigReader.Load(last.ConfigFile).Listen}";
+        string address = $"{ReplicaConfigReader.Load(last.ConfigFile).Options.Listen}";
         Assert.Matches("needs a key", await CallAsync(first, "CE.ADMIN", "ADD", "4", address));
         await RunAsync("add", "4", address, "--key", Path.Combine(KeyPath, "replica-4.pub"));
 

@@ -25,10 +25,11 @@ public sealed class LayoutSettingsTests : IDisposable
     public void The_ID_comes_from_the_host_name_the_flag_or_the_file(string more, uint? id, string host, string listen)
     {
         ReplicaConfig config = Load("/**/", more, id, host);
+        EngineOptions options = config.Options;
 
-        Assert.Equal((2u, _directory.Sub("data-1"), 6382), (config.Replica, config.Directory, config.Client.Port));
-        Assert.Equal((listen, "kv-1.test:7101"), ($"{config.Listen}", $"{config.Advertise}"));
-        Assert.Equal(["kv-0.test:7101", "kv-2.test:7101"], config.Peers.Select(static peer => $"{peer.EndPoint}"));
+        Assert.Equal((2u, _directory.Sub("data-1"), 6382), (config.Replica, options.Directory, config.Client.Port));
+        Assert.Equal((listen, "kv-1.test:7101"), ($"{options.Listen}", $"{options.Advertise}"));
+        Assert.Equal(["kv-0.test:7101", "kv-2.test:7101"], options.Peers.Select(static peer => $"{peer.EndPoint}"));
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.IO.Pipes;
+using System.Linq;
 using System.Text;
 using CoreEngine.Cli.Config;
 using Microsoft.Win32.SafeHandles;
@@ -35,12 +36,15 @@ public sealed class ReplicaConfigTests : IDisposable
         ReplicaConfig config = Load(Sound);
 
         Assert.Equal(1u, config.Replica);
-        Assert.Equal(_directory.Sub("data"), config.Directory);
-        Assert.Equal("127.0.0.1:7101", config.Listen.ToString());
+        Assert.Equal(_directory.Sub("data"), config.Options.Directory);
+        Assert.Equal("127.0.0.1:7101", config.Options.Listen.ToString());
         Assert.Equal("127.0.0.1:7201", config.Client.ToString());
-        Assert.Equal(2, config.Peers.Count);
-        Assert.Equal("[::1]:7103", config.Peers[1].Address.ToString());
-        Assert.Equal((50, 300, 600), (config.HeartbeatMs, config.ElectionMinMs, config.ElectionMaxMs));
+        Assert.Equal(2, config.Options.Peers.Count);
+        Assert.Equal("[::1]:7103", config.Options.Peers[1].Address.ToString());
+        Assert.Equal(
+            [50, 300, 600],
+            new[] { config.Options.Heartbeat, config.Options.ElectionMin, config.Options.ElectionMax }
+                .Select(static time => time.TotalMilliseconds));
     }
 
     [Fact]
@@ -63,8 +67,8 @@ public sealed class ReplicaConfigTests : IDisposable
         ReplicaConfig config = Load(text);
 
         Assert.Equal(1u, config.Replica);
-        Assert.Equal(new ReplicaConfig().SegmentBytes, config.SegmentBytes);
-        Assert.Equal(new ReplicaConfig().ProposalTimeoutMs, config.ProposalTimeoutMs);
+        Assert.Equal(ReplicaConfig.Defaults.Options.SegmentBytes, config.Options.SegmentBytes);
+        Assert.Equal(ReplicaConfig.Defaults.Options.ProposalTimeout, config.Options.ProposalTimeout);
     }
 
     [Fact]
@@ -196,6 +200,7 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("\"heartbeatMs\"", "\"hartbeatMs\"",
         "line 8: hartbeatMs: is not a known setting; remove it, or use one of: replica, directory")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"heartbeatMs\": 60", "heartbeatMs: appears twice")]
+    [InlineData("\"heartbeatMs\"", "\"\\ud800\"", "is not valid text")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\" 50", "line 8: file: is not JSON")]
     public void A_setting_that_makes_no_sense_is_named(string sound, string senseless, string complaint)
     {
@@ -243,7 +248,8 @@ public sealed class ReplicaConfigTests : IDisposable
 
         ReplicaConfig config = ReplicaConfigReader.Load(path);
 
-        Assert.Equal((50, true, "127.0.0.1:7201"), (config.HeartbeatMs, config.Join, $"{config.Client}"));
+        Assert.Equal(50, config.Options.Heartbeat.TotalMilliseconds);
+        Assert.Equal((true, "127.0.0.1:7201"), (config.Options.Join, $"{config.Client}"));
     }
 
     [Theory]

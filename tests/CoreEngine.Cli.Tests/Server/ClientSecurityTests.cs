@@ -47,7 +47,7 @@ public sealed class ClientSecurityTests : IDisposable
     [Fact]
     public async Task Passwords_SeparateDataFromAdministration_AndAreReloaded()
     {
-        var security = new ClientSecurity(Load(Passwords) with { TlsReloadSeconds = 0 }, static _ => { });
+        var security = new ClientSecurity(ReloadingAtOnce(Passwords), static _ => { });
         await using ServedReplica replica = await ServedReplica.StartAsync(security: security);
         using RespWire wire = replica.Connect();
         foreach (CommandEntry entry in CommandTable.All.ToArray())
@@ -81,7 +81,7 @@ public sealed class ClientSecurityTests : IDisposable
     public async Task ARefusedReload_StillRevokes(string client, string other, string text, bool keepsUser)
     {
         int logged = 0;
-        var security = new ClientSecurity(Load(Tls + Passwords) with { TlsReloadSeconds = 0 }, _ => logged++);
+        var security = new ClientSecurity(ReloadingAtOnce(Tls + Passwords), _ => logged++);
         await File.WriteAllTextAsync(_files.Sub("client"), client);
         await File.WriteAllTextAsync(_files.Sub(other), text);
 
@@ -195,7 +195,7 @@ public sealed class ClientSecurityTests : IDisposable
         ReplicaConfig config = Load(Tls + Passwords, $"{client}");
         Array.ForEach(Directory.GetFiles(_files.Path), file =>
             File.Copy(file, Path.Combine(Path.GetDirectoryName(replica.ConfigFile)!, Path.GetFileName(file))));
-        Engine.Format(replica.DataDirectory, new ClusterId(1, 2), 1, config.SegmentBytes);
+        Engine.Format(replica.DataDirectory, new ClusterId(1, 2), 1, config.Options.SegmentBytes);
         await replica.StartAsync();
         byte[] large = RandomNumberGenerator.GetBytes(400_000);
         await using (ConnectionMultiplexer redis = await ConnectAsync(client))
@@ -250,6 +250,12 @@ public sealed class ClientSecurityTests : IDisposable
         options.TrustIssuer(_files.Sub("cert"));
         return ConnectionMultiplexer.ConnectAsync(options);
     }
+
+    /// <summary>Skips the checks, which allow no interval of 0.</summary>
+    private ReplicaConfig ReloadingAtOnce(string settings) => ReplicaConfigReader.Read(
+        Encoding.UTF8.GetBytes($$"""{ {{settings}} "tlsReloadSeconds": 0 }"""),
+        new("test"),
+        folder: _files.Path)!;
 
     private ReplicaConfig Load(string settings, string client = "127.0.0.1:1")
     {

@@ -63,14 +63,14 @@ internal sealed record ClusterShape
     /// <summary>The product's default segment size and timeouts, instead of the short ones for tests.</summary>
     internal static ClusterShape WithDefaultOptions()
     {
-        var defaults = new ReplicaConfig();
+        EngineOptions defaults = ReplicaConfig.Defaults.Options;
         return new ClusterShape
         {
             SegmentBytes = (int)defaults.SegmentBytes,
-            HeartbeatMs = defaults.HeartbeatMs,
-            ElectionMinMs = defaults.ElectionMinMs,
-            ElectionMaxMs = defaults.ElectionMaxMs,
-            ProposalTimeoutMs = defaults.ProposalTimeoutMs,
+            HeartbeatMs = (int)defaults.Heartbeat.TotalMilliseconds,
+            ElectionMinMs = (int)defaults.ElectionMin.TotalMilliseconds,
+            ElectionMaxMs = (int)defaults.ElectionMax.TotalMilliseconds,
+            ProposalTimeoutMs = (int)defaults.ProposalTimeout.TotalMilliseconds,
         };
     }
 }

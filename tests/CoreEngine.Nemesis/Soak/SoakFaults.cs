@@ -93,7 +93,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
 
         using X509Certificate2 serverOnly = request.Create(root, valid.NotBefore, valid.NotAfter, [1]);
         await File.WriteAllTextAsync(own.Certificate, serverOnly.ExportCertificatePem());
-        await Task.Delay(TimeSpan.FromSeconds(new ReplicaConfig().TlsReloadSeconds) + Duration);
+        await Task.Delay(TimeSpan.FromSeconds(ReplicaConfig.Defaults.TlsReloadSeconds) + Duration);
         await stage.Cluster.CallAsync(victim, ["SET", "renewed", "badly"]);
         files.Issue(stage.Cluster.Id, victim.Replica, TimeSpan.FromDays(100));
     }

@@ -50,8 +50,7 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
         if (problem is not null)
         {
             string detail = $"The {Header} header is invalid: {problem}. Retry with the empty token in this response.";
-            await CoreEngineExtensions.TextError(detail, StatusCodes.Status400BadRequest).ExecuteAsync(http)
-                .ConfigureAwait(false);
+            await new ProblemResult(StatusCodes.Status400BadRequest, detail).ExecuteAsync(http).ConfigureAwait(false);
             return;
         }
 

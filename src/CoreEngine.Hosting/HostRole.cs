@@ -35,8 +35,7 @@ internal static class HostRole
 
     /// <summary>For the endpoints that show or change a replica.</summary>
     internal static Task AnswerNotFoundAsync(HttpContext context) =>
-        CoreEngineExtensions.TextError("This instance is a client. Ask a replica.", StatusCodes.Status404NotFound)
-            .ExecuteAsync(context);
+        new ProblemResult(404, "This instance is a client. Ask a replica.").ExecuteAsync(context);
 
     /// <summary>Adds a hosted service that a client does without.</summary>
     internal static IServiceCollection AddReplicaService(

@@ -1,30 +1,15 @@
 using System;
 using System.Collections.Generic;
-using System.Linq;
-using System.Text.Encodings.Web;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Mvc;
-using Microsoft.Extensions.DependencyInjection;
 using static Microsoft.AspNetCore.Http.StatusCodes;
 
 namespace CoreEngine.Hosting;
 
 // Turns the engine's results into HTTP responses. Status 503 always means that a retry is safe.
-// Replies and values are written with the application's HTTP JSON options. Problems go through its
-// IProblemDetailsService, if it has one. A rejection is a JSON string, unless the request prefers
-// application/problem+json.
+// Replies and values are written with the application's HTTP JSON options. Every error is a ProblemResult.
 public static partial class CoreEngineExtensions
 {
-    private const string ProblemType = "application/problem+json";
-
-    /// <summary>ASP.NET Core's default options. A trimmed application may lack the contracts of errors.</summary>
-    private static readonly ErrorJson Errors =
-        new(new(JsonSerializerDefaults.Web) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
-
     /// <summary>Returns 200 with the reply, 202 if the command was applied but its reply lost, 409 with the state
     /// machine's rejection, 410 if an earlier attempt's outcome is forgotten, 422 if the request itself is wrong, or
     /// 503. An unknown outcome is 503 with an idempotency key, and 500 without. A method that returns nothing gives
@@ -38,10 +23,7 @@ public static partial class CoreEngineExtensions
         CommandStatus.ReplyLost when result.Receipt is { IsReplyEvicted: true, IsReplyTooLarge: false } =>
             Problem(result.Error, Status410Gone),
         CommandStatus.ReplyLost => TypedResults.StatusCode(Status202Accepted),
-        CommandStatus.Rejected => new ErrorResult(
-            result.Error!,
-            Status409Conflict,
-            TypedResults.Json(result.Error, Errors.String, statusCode: Status409Conflict)),
+        CommandStatus.Rejected => Problem(result.Error, Status409Conflict),
         CommandStatus.Refused => Problem(result.Error, StatusOf(result.Receipt.Refusal)),
         _ when result.HasKey => Problem(result.Error, Status503ServiceUnavailable),
         _ => Problem($"{result.Error} A retry could apply it twice.", Status500InternalServerError),
@@ -56,14 +38,14 @@ public static partial class CoreEngineExtensions
             return Problem(result.Point.Refusal.ToString(), StatusOf(result.Point.Refusal));
         }
 
-        return result.Value is null ? TypedResults.NotFound() : TypedResults.Ok(result.Value);
+        return result.Value is null ? NotFound() : TypedResults.Ok(result.Value);
     }
 
     /// <summary>Returns 200 with the value, 404 if the value is null, 422 if the read itself is wrong, or 503.
     /// </summary>
     public static IResult ToHttpResult<TValue>(this Reading<TValue> reading) =>
         !reading.IsGranted ? Problem(reading.ToString(), StatusOf(reading.Refusal))
-        : reading.Value is null ? TypedResults.NotFound()
+        : reading.Value is null ? NotFound()
         : TypedResults.Ok(reading.Value);
 
     /// <summary>Returns 204 if the proposal is committed or acknowledged, 410, 422 or 503 if it was refused, and 500 if
@@ -100,12 +82,9 @@ public static partial class CoreEngineExtensions
         return new EventStreamResult<T>(values);
     }
 
-    /// <summary>Plain text, unless the request asks for problem details.</summary>
-    internal static IResult TextError(string detail, int status) =>
-        new ErrorResult(detail, status, TypedResults.Text(detail, statusCode: status));
+    private static ProblemResult Problem(string? detail, int status) => new(status, detail);
 
-    private static ProblemResult Problem(string? detail, int status) =>
-        new(TypedResults.Problem(detail, statusCode: status).ProblemDetails);
+    private static ProblemResult NotFound() => new(Status404NotFound, "The query found nothing.");
 
     private static int StatusOf(Refusal refusal) => refusal.Code switch
     {
@@ -122,53 +101,4 @@ public static partial class CoreEngineExtensions
             or RefusalCode.NotSupportedByProtocol => Status422UnprocessableEntity,
         _ => Status503ServiceUnavailable,
     };
-
-    /// <summary>Programs rely on the body that a release has sent, so only a request can ask for the common form.
-    /// </summary>
-    private sealed class ErrorResult(string detail, int status, IResult usual)
-        : IResult, IStatusCodeHttpResult, IContentTypeHttpResult, IValueHttpResult, IValueHttpResult<string>
-    {
-        public int? StatusCode => status;
-
-        public string? ContentType => (usual as IContentTypeHttpResult)?.ContentType;
-
-        public string Value => detail;
-
-        object IValueHttpResult.Value => detail;
-
-        public Task ExecuteAsync(HttpContext httpContext)
-        {
-            // Of types with equal quality, the first counts. Existing callers often list this one as a second choice.
-            var preferred = httpContext.Request.GetTypedHeaders().Accept.MaxBy(static it => it.Quality ?? 1);
-            bool wantsProblem = preferred is { Quality: not 0 }
-                && preferred.MediaType.Equals(ProblemType, StringComparison.OrdinalIgnoreCase);
-            httpContext.Response.Headers.Append("Vary", "Accept");
-            return (wantsProblem ? Problem(detail, status) : usual).ExecuteAsync(httpContext);
-        }
-    }
-
-    /// <summary>Unlike the framework's result, this also works in a trimmed application without that service.</summary>
-    private sealed class ProblemResult(ProblemDetails problem) : IResult, IStatusCodeHttpResult, IValueHttpResult
-    {
-        public int? StatusCode => problem.Status;
-
-        public object Value => problem;
-
-        public async Task ExecuteAsync(HttpContext httpContext)
-        {
-            httpContext.Response.StatusCode = problem.Status!.Value;
-            var context = new ProblemDetailsContext { HttpContext = httpContext, ProblemDetails = problem };
-            if (httpContext.RequestServices.GetService<IProblemDetailsService>() is { } service
-                && await service.TryWriteAsync(context).ConfigureAwait(false))
-            {
-                return;
-            }
-
-            await TypedResults.Json(problem, Errors.ProblemDetails, ProblemType, problem.Status)
-                .ExecuteAsync(httpContext).ConfigureAwait(false);
-        }
-    }
-
-    [JsonSerializable(typeof(ProblemDetails))]
-    private sealed partial class ErrorJson : JsonSerializerContext;
 }

@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Mvc;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 
@@ -43,8 +44,6 @@ public sealed class HttpResultTests
             if (status >= 400)
             {
                 JsonElement body = await WriteWithoutReflectionAsync(result.ToHttpResult());
-                Assert.Equal(result.Error, (status == 409 ? body : body.GetProperty("detail")).GetString());
-                body = await WriteWithoutReflectionAsync(result.ToHttpResult(), accept: "application/problem+json");
                 Assert.Equal(result.Error, body.GetProperty("detail").GetString());
             }
         }
@@ -61,20 +60,35 @@ public sealed class HttpResultTests
     }
 
     [SimulatedTheory]
-    [InlineData("application/json, application/problem+json", JsonValueKind.String)]
-    [InlineData("application/problem+json;q=0.1, application/json", JsonValueKind.String)]
-    [InlineData("application/problem+json;q=0", JsonValueKind.String)]
-    [InlineData("*/*", JsonValueKind.String)]
-    [InlineData("application/problem+json, application/json", JsonValueKind.Object)]
-    [InlineData("application/json;q=0.9, application/problem+json", JsonValueKind.Object)]
-    public async Task A_rejection_changes_its_form_only_for_a_caller_that_prefers_problem_details(
-        string accept, JsonValueKind form)
+    [InlineData("application/json", false)]
+    [InlineData("application/problem+json;q=0", false)]
+    [InlineData("text/html", false)]
+    [InlineData("text/html", true)]
+    public async Task A_rejection_and_a_missing_value_are_problem_details_whatever_the_caller_accepts(
+        string accept, bool hasService)
     {
         await using var cluster = await InMemoryCluster.StartAsync(1);
         IGroup<Tally> tally = (await cluster.OpenGroupAsync("tally", () => new Tally()))[1].As<Tally>();
         CommandResult<Total> rejected = await tally.ProposeAsync(new Add("a", -1));
+        IResult missing = (await tally.QueryAsync(_ => (string?)null)).ToHttpResult();
 
-        Assert.Equal(form, (await WriteWithoutReflectionAsync(rejected.ToHttpResult(), accept: accept)).ValueKind);
+        Assert.Equal(rejected.Error, await DetailOfAsync(rejected.ToHttpResult()));
+        Assert.Equal("The query found nothing.", await DetailOfAsync(missing));
+
+        async Task<string?> DetailOfAsync(IResult result) =>
+            (await WriteWithoutReflectionAsync(result, hasService ? it => it.AddProblemDetails() : null, accept))
+            .GetProperty("detail").GetString();
+    }
+
+    [SimulatedFact]
+    public async Task A_problem_has_its_body_in_a_controller_for_which_MVC_writes_none()
+    {
+        var refused = new QueryResult<int>(new() { Refusal = new(RefusalCode.QueueFull) }, 0);
+
+        JsonElement problem = await WriteWithoutReflectionAsync(
+            refused.ToHttpResult(), static services => services.AddControllers().Services.AddProblemDetails());
+
+        Assert.Equal(refused.Point.Refusal.ToString(), problem.GetProperty("detail").GetString());
     }
 
     [Theory]
@@ -135,7 +149,9 @@ public sealed class HttpResultTests
         using var body = new MemoryStream();
         var context = new DefaultHttpContext { RequestServices = services, Response = { Body = body } };
         context.Request.Headers.Accept = accept;
+        context.SetEndpoint(new(null, new(new ControllerAttribute()), "a controller without [ApiController]"));
         await result.ExecuteAsync(context);
+        Assert.Equal("application/problem+json", context.Response.ContentType);
         Assert.Equal(StatusOf(result), context.Response.StatusCode);
         return JsonElement.Parse(body.ToArray());
     }

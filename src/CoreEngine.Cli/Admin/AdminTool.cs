@@ -182,47 +182,37 @@ internal static class AdminTool
             Syntax.Check(words[0] != "REBUILD", "this needs --url; the key-value server has no rebuild");
             using RespConnection connection = await AdminConnection.OpenAsync(parsed, stop);
             RespReply reply = await connection.CallAsync(["ce.admin", .. words]);
-            return Show(reply, export, asJson);
+            string text = reply.String ?? string.Empty;
+            if (reply.Type != RespReplyType.Error)
+            {
+                Console.WriteLine(asJson ? export(text) : Lines(export(text)));
+                return ExitCode.Ok;
+            }
+
+            // A server of 0.6.0 also says UNFINISHED.
+            return text.Split(' ', 2) switch
+            {
+                ["UNKNOWN" or "UNFINISHED", var message] => Fail("unknown", message, asJson),
+                [AdminCommand.RefusedWord, var message] => Fail("refused", message, asJson),
+                _ => Fail("error", text, asJson),
+            };
         }
         catch (BadInputException error)
         {
-            Fail("error", error.Message, asJson);
-            return ExitCode.BadInput;
+            return Fail("error", error.Message, asJson);
         }
         catch (IOException error)
         {
-            const string Hint = "is a replica running there, started by 'coreengine run'? Does it need --tls?";
-            Fail("unreachable", AdminConnection.IsUrl(parsed) ? error.Message : $"{error.Message}; {Hint}", asJson);
-            return ExitCode.Fault;
+            const string Hint = "; is a replica running there, started by 'coreengine run'? Does it need --tls?";
+            return Fail("unreachable", error.Message + (AdminConnection.IsUrl(parsed) ? "" : Hint), asJson);
         }
-    }
-
-    private static int Show(in RespReply reply, Func<string, string> export, bool asJson)
-    {
-        string text = reply.String ?? string.Empty;
-        if (reply.Type != RespReplyType.Error)
-        {
-            Console.WriteLine(asJson ? export(text) : Lines(export(text)));
-            return ExitCode.Ok;
-        }
-
-        if (text.Split(' ', 2) is [ReplicaAdmin.UnfinishedWord or "UNKNOWN", var message])
-        {
-            Fail("unknown", message, asJson);
-            return ExitCode.Fault;
-        }
-
-        bool isRefused = reply.IsError("REFUSED"u8);
-        Fail(isRefused ? "refused" : "error", isRefused ? text[(AdminCommand.RefusedWord.Length + 1)..] : text, asJson);
-        return isRefused ? ExitCode.Fault : ExitCode.BadInput;
     }
 
     private static int Show(JsonObject result, bool asJson)
     {
         if (result["error"] is { } kind)
         {
-            Fail($"{kind}", $"{result["message"]}", asJson);
-            return $"{kind}" == "error" ? ExitCode.BadInput : ExitCode.Fault;
+            return Fail($"{kind}", $"{result["message"]}", asJson);
         }
 
         // Each item of a list gets a line of its own.
@@ -248,14 +238,11 @@ internal static class AdminTool
         return string.Join(Environment.NewLine, lines).TrimEnd();
     }
 
-    private static void Fail(string kind, string message, bool asJson)
+    /// <returns>The exit code.</returns>
+    private static int Fail(string kind, string message, bool asJson)
     {
-        if (!asJson)
-        {
-            Console.Error.WriteLine(HostLog.Escape($"{kind}: {message}"));
-            return;
-        }
-
-        Console.Write($"{new JsonObject { ["error"] = kind, ["message"] = message }.ToJsonString()}\n");
+        (asJson ? Console.Out : Console.Error).WriteLine(
+            asJson ? HostedService.Error(kind, message).ToJsonString() : HostLog.Escape($"{kind}: {message}"));
+        return kind == "error" ? ExitCode.BadInput : ExitCode.Fault;
     }
 }

@@ -126,20 +126,27 @@ internal sealed class HostedService : IDisposable
     private async Task<JsonObject> ReadAsync(HttpResponseMessage response, CancellationToken stop)
     {
         int status = (int)response.StatusCode;
-        if (response.Content.Headers.ContentType?.MediaType != "application/x-ndjson")
-        {
-            string advice = status switch
-            {
-                401 or 403 => "check --token-file or COREENGINE_TOKEN, and the service's authorization policy",
-                >= 300 and < 400 => $"redirects are not followed; check the token, or use {response.Headers.Location}",
-                >= 500 => "see the service's log, and check 'admin status' before repeating the command",
-                _ => "is this where the service maps MapCoreEngineAdmin?",
-            };
-            return Error(status >= 500 ? "unknown" : "error", $"HTTP {status} from {_http.BaseAddress}; {advice}");
-        }
-
         try
         {
+            string? type = response.Content.Headers.ContentType?.MediaType;
+            if (type != "application/x-ndjson")
+            {
+                string? detail = type == "application/problem+json"
+                    ? (await response.Content.ReadFromJsonAsync<JsonNode>(stop) as JsonObject)?["detail"]?.ToString()
+                    : null;
+                string advice = status switch
+                {
+                    401 or 403 => "check --token-file or COREENGINE_TOKEN, and the service's authorization policy",
+                    >= 300 and < 400 =>
+                        $"redirects are not followed; check the token, or use {response.Headers.Location}",
+                    >= 500 => "see the service's log, and check 'admin status' before repeating the command",
+                    _ => "is this where the service maps MapCoreEngineAdmin?",
+                };
+                return Error(
+                    status >= 500 ? "unknown" : status is 409 or 429 && detail is not null ? "refused" : "error",
+                    detail ?? $"HTTP {status} from {_http.BaseAddress}; {advice}");
+            }
+
             using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(stop));
             while (await reader.ReadLineAsync(stop) is { } text && JsonNode.Parse(text) is JsonObject line)
             {
@@ -151,7 +158,7 @@ internal sealed class HostedService : IDisposable
                 await Console.Error.WriteLineAsync(HostLog.Escape($"{progress}"));
             }
         }
-        catch (Exception error) when (error is IOException or JsonException)
+        catch (Exception error) when (error is IOException or JsonException or HttpRequestException)
         {
             await Console.Error.WriteLineAsync(HostLog.Escape(error.Message));
         }
@@ -159,5 +166,5 @@ internal sealed class HostedService : IDisposable
         return Error("unknown", "the reply broke off, and the command may still be running; check 'admin status'");
     }
 
-    private static JsonObject Error(string kind, string message) => new() { ["error"] = kind, ["message"] = message };
+    internal static JsonObject Error(string kind, string message) => new() { ["error"] = kind, ["message"] = message };
 }

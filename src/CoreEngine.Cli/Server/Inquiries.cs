@@ -34,7 +34,7 @@ internal sealed class Inquiries(ServerState server) : IDisposable
         string action = words[0].ToUpperInvariant();
         if (action is not ("BACKUP" or "FEED"))
         {
-            Write(await AdminCommand.AnswerAsync(server, words, lastWrite), output);
+            Write(await AdminCommand.AnswerAsync(server, action, words[1..], lastWrite), output);
         }
         else if (await (action == "FEED" ? _feed.AnswerAsync(words, output) : _backup.AnswerAsync(words, output))
             is { } problem)
@@ -47,11 +47,11 @@ internal sealed class Inquiries(ServerState server) : IDisposable
     {
         if (reply.IsError)
         {
-            output.Error(reply.Text);
+            output.Error(Encoding.UTF8.GetBytes(reply.Text.ReplaceLineEndings(" ")));
         }
         else
         {
-            output.Bulk(reply.Text);
+            output.Bulk(Encoding.UTF8.GetBytes(reply.Text));
         }
     }
 }

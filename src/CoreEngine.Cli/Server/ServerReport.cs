@@ -2,6 +2,7 @@ using System;
 using System.Globalization;
 using System.Linq;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Histories;
@@ -114,9 +115,9 @@ internal static class ServerReport
         Add(text, "trimmed", at.Trimmed);
         Add(text, "pending_proposals", status.PendingProposals);
         Add(text, "problems", ServerState.ProblemsOf(health));
-        foreach ((string name, object value) in SignatureAdmin.Status(server))
+        foreach ((string name, JsonNode? value) in SignatureAdmin.Status(server))
         {
-            Add(text, name, value is bool flag ? Convert.ToInt32(flag) : value);
+            Add(text, name, value!.AsValue().TryGetValue(out bool flag) ? $"{(flag ? 1 : 0)}" : $"{value}");
         }
 
         foreach (ReplicaStatus peer in server.Engine.Host.Peers)

@@ -43,7 +43,7 @@ internal sealed class SharedPolicy(
         }
 
         _ = context.Lease.TryGetMetadata(MetadataName.ReasonPhrase, out string? reason);
-        return new(CoreEngineExtensions.TextError(reason ?? "", response.StatusCode).ExecuteAsync(context.HttpContext));
+        return new(new ProblemResult(response.StatusCode, reason).ExecuteAsync(context.HttpContext));
     }
 
     private sealed class Partition(PartitionedRateLimiter<string> limiter, string key) : RateLimiter

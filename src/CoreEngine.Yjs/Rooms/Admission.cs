@@ -4,6 +4,7 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting;
 using CoreEngine.IO;
 using Microsoft.AspNetCore.Http;
 
@@ -45,9 +46,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         if (rejection is (int status, string detail))
         {
             server.Telemetry.Rejected(status, detail);
-            context.Response.StatusCode = status;
-            context.Response.ContentType = "text/plain; charset=utf-8";
-            await context.Response.WriteAsync(detail).ConfigureAwait(false);
+            await new ProblemResult(status, detail).ExecuteAsync(context).ConfigureAwait(false);
         }
     }
 

@@ -12,7 +12,8 @@ document.querySelector("form").addEventListener("submit", async (event) => {
   event.target.reset();
   status.textContent = "Sending";
   const reply = await fetch("/chat", { method: "POST", headers: { "Content-Type": "application/json" }, body });
-  status.textContent = reply.ok ? "Sent" : `${reply.status}: ${await reply.text()}`;
+  const problem = await reply.json().catch(() => null);
+  status.textContent = reply.ok ? "Sent" : `${reply.status}: ${problem?.detail ?? reply.statusText}`;
 });
 
 const connection = new signalR.HubConnectionBuilder().withUrl("/chat/hub").withAutomaticReconnect().build();

@@ -139,11 +139,16 @@ public sealed class HostedServiceTests : IDisposable
             app.MapGet("/moved/status", () => Results.Redirect("/target"));
             app.MapGet("/target", () => ++followed);
             app.MapPost("/cut/snapshot", () => Results.Text("{\"progress\":\"one\"}\n", "application/x-ndjson"));
+            app.MapPost("/old/abandon", () => Results.Text(
+                """{"error":"refused","message":"as 0.6.0 replies"}""", "application/x-ndjson", statusCode: 409));
+            app.MapGet("/other/status", () => Results.Problem(statusCode: 404));
             app.MapPost("/cut/backup", () => "not a backup");
         });
         string[] At(string path) => ["--url", $"{app.Urls.Single()}/{path}", "--token-file", _files.Sub("token")];
         await ExpectAsync(2, "redirects are not followed", ["admin", "status", .. At("moved")]);
         await ExpectAsync(1, "(?s)one.*unknown: the reply broke off", ["admin", "snapshot", .. At("cut")]);
+        await ExpectAsync(1, "refused: as 0.6.0 replies", ["admin", "abandon", .. At("old")]);
+        await ExpectAsync(2, "HTTP 404 .*MapCoreEngineAdmin", ["admin", "status", .. At("other")]);
         await ExpectAsync(1, "backup", ["backup", _files.Sub("backup"), .. At("cut")]);
         Assert.Empty(Directory.GetFiles(_files.Path, "backup*"));
         Assert.Equal(0, followed);

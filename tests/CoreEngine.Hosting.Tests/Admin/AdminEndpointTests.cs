@@ -97,7 +97,7 @@ public sealed class AdminEndpointTests : IDisposable
         {
             (int actual, JsonNode? reply) = await SendAsync(cluster, command, body);
             Assert.Equal((command, body, status), (command, body, actual));
-            Assert.NotEmpty((string)reply!["message"]!);
+            Assert.NotEmpty((string)reply!["detail"]!);
         }
 
         Assert.Equal(415, (await SendAsync(cluster, "snapshot", "[]", type: "text/plain")).Status);
@@ -201,7 +201,7 @@ public sealed class AdminEndpointTests : IDisposable
         Assert.Equal(401, (await SendAsync(cluster, "status", null, token: null)).Status);
         await Task.WhenAll(cluster.StopAsync(2), cluster.StopAsync(3));
         (int status, JsonNode? reply) = await SendAsync(cluster, "backup", "[]");
-        Assert.Equal((409, "refused"), (status, (string?)reply!["error"]));
+        Assert.Equal((409, 409), (status, (int?)reply!["status"]));
 
         // Without peers, a rebuild waits for ever.
         var waiting = new HttpResponseMessage[4];
@@ -345,7 +345,7 @@ public sealed class AdminEndpointTests : IDisposable
         await cluster.StartAllAsync();
         await File.WriteAllTextAsync(Path.Combine(cluster.Root, "replica-1.2.key"), "not a key");
 
-        string message = $"{(await SendAsync(cluster, "reload-keys", "[]")).Reply!["message"]}";
+        string message = $"{(await SendAsync(cluster, "reload-keys", "[]")).Reply!["detail"]}";
         Assert.Matches("a: [^;]*replica-1.2.key", message);
         Assert.Matches("b: its keys were given in code", message);
         await HostCluster.CommitAsync(cluster.Group<Tally>(), new Add("a"));

@@ -198,7 +198,6 @@ public sealed class ServiceTests
         Assert.Equal(10, codes.Count(static it => it == HttpStatusCode.OK));
         Assert.Equal(20, codes.Count(static it => it == HttpStatusCode.TooManyRequests));
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(one, "/coreengine"));
-        one.DefaultRequestHeaders.Add("Accept", "application/problem+json");
         using HttpResponseMessage problem = await one.GetAsync(new Uri("/limited", UriKind.Relative));
         Assert.Contains("\"status\":429", await problem.Content.ReadAsStringAsync(), StringComparison.Ordinal);
 

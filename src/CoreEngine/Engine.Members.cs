@@ -76,8 +76,9 @@ public sealed partial class Engine
 
     /// <summary>After a majority is permanently lost, reduces every group without a quorum to one running voter: this
     /// replica if it is one. Then call <see cref="ChangeReplicasAsync"/>.</summary>
-    /// <remarks>See <see cref="Group.ForceRecoverAsync"/>. It is refused if every group has a quorum. If a store has
-    /// lost every replica of a range, the other groups are recovered, and the result is not Committed.</remarks>
+    /// <remarks>Writes that this replica lacks are lost, so choose the survivor with the most recent log. It is refused
+    /// if every group has a quorum. If a store has lost every replica of a range, the other groups are recovered, and
+    /// the result is not Committed.</remarks>
     /// <param name="acceptDataLoss">Must be true, to confirm that acknowledged commands may be lost.</param>
     /// <param name="cancellationToken">Stops the wait, not the recovery.</param>
     /// <exception cref="ArgumentException"><paramref name="acceptDataLoss"/> is false.</exception>

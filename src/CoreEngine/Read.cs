@@ -110,7 +110,7 @@ public readonly record struct Read
     /// <summary>A state that was current at most <paramref name="bound"/> ago, and that also lacks at most
     /// <paramref name="entries"/> of the entries committed before the call.</summary>
     /// <remarks>Only a quorum knows how many entries are committed, so this costs a shared round trip, like
-    /// <see cref="StaleEntries"/>, which is its <see cref="Level"/>.</remarks>
+    /// <see cref="StaleEntries"/>.</remarks>
     /// <exception cref="ArgumentOutOfRangeException">The time is not positive or longer than a year, or the count is
     /// negative.</exception>
     public static Read Stale(TimeSpan bound, int entries)

@@ -14,7 +14,6 @@ using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Proposals;
-using CoreEngine.Protocol.Log;
 using CoreEngine.Reads;
 using CoreEngine.Threading;
 

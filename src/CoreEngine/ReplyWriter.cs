@@ -1,6 +1,5 @@
 using System;
 using CoreEngine.Apply;
-using CoreEngine.Model;
 
 namespace CoreEngine;
 

@@ -4,7 +4,6 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Text.Json.Nodes;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Crypto;
@@ -46,7 +45,7 @@ internal static partial class FillingState
         int count = 0;
         do
         {
-            while (await group.As<Shop>().ProposeAsync(orders)
+            while (await group.As<Shop>().AddAsync(orders)
                 is { Receipt.Refusal.Code: not RefusalCode.MemoryFull } added)
             {
                 count = added.Reply;
@@ -71,13 +70,12 @@ internal static partial class FillingState
 
     internal sealed record Order(string Text, int Count);
 
-    [JsonSerializable(typeof(Dictionary<int, Order>))]
-    [JsonSerializable(typeof(Order[]))]
-    internal sealed partial class ShopJson : JsonSerializerContext;
-
-    private sealed class Shop(bool migrates)
-        : StateMachine<Dictionary<int, Order>, Order[], int>([], ShopJson.Default), ITypedMachine
+    [Replicated]
+    internal sealed partial class Shop([NotStored] bool migrates) : ITypedMachine
     {
+        [StoredAs("")]
+        public Dictionary<int, Order> State { get; } = [];
+
         /// <summary>One member never disagrees with itself, which is what would switch the sorting on.</summary>
         ApplyRules ITypedMachine.Rules
         {
@@ -89,9 +87,10 @@ internal static partial class FillingState
             ? [MigrateEach("", static order => new JsonObject { ["Text"] = (string?)order!["Text"], ["Count"] = 2 })]
             : [];
 
-        protected override int Apply(Order[] command, CommandContext context)
+        [Command]
+        public int Add(Order[] orders)
         {
-            Array.ForEach(command, order => State.Add(State.Count, order));
+            Array.ForEach(orders, order => State.Add(State.Count, order));
             return State.Count;
         }
     }

@@ -4,7 +4,6 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 
 namespace CoreEngine.Tests.Host;
@@ -30,14 +29,14 @@ internal static partial class GrowingState
         byte[][] own = [.. Enumerable.Range(0, 64 * Parse(heldMiB)).Select(static _ => new byte[16 << 10])];
         GC.Collect();
         (int count, CommandResult<int> last) = (0, default);
-        while (count < CommandsMax && (last = await notes.ProposeAsync(Parse(chars))).Status == CommandStatus.Applied)
+        while (count < CommandsMax && (last = await notes.AddAsync(Parse(chars))).Status == CommandStatus.Applied)
         {
             count++;
         }
 
         _ = await engine.BackupAsync(Stream.Null);
-        (await notes.ProposeAsync(-1)).EnsureSuccess();
-        while ((await notes.ProposeAsync(1)).Status != CommandStatus.Applied)
+        (await notes.ClearAsync()).EnsureSuccess();
+        while ((await notes.AddAsync(1)).Status != CommandStatus.Applied)
         {
             await Task.Delay(100);
         }
@@ -48,19 +47,19 @@ internal static partial class GrowingState
 
     private static int Parse(string number) => int.Parse(number, CultureInfo.InvariantCulture);
 
-    [JsonSerializable(typeof(List<string>))]
-    [JsonSerializable(typeof(int))]
-    internal sealed partial class NotesJson : JsonSerializerContext;
-
-    private sealed class Notes() : StateMachine<List<string>, int, int>([], NotesJson.Default)
+    [Replicated]
+    internal sealed partial class Notes
     {
-        protected override bool FreesMemory(int command) => command < 0;
+        private List<string> _notes = [];
 
-        protected override int Apply(int command, CommandContext context)
+        [Command]
+        public int Add(int chars)
         {
-            State = command < 0 ? [] : State;
-            State.Add(new('x', int.Max(command, 0)));
-            return State.Count;
+            _notes.Add(new('x', chars));
+            return _notes.Count;
         }
+
+        [Command(FreesMemory = true)]
+        public void Clear() => _notes = [];
     }
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Model;
@@ -267,10 +266,7 @@ public class KeyCapacityTests
     }
 }
 
-internal sealed class KeyedSum() : StateMachine<long[], long, long>([0], KeyedSumJson.Default)
+internal sealed class KeyedSum() : PlainMachine<long[], long, long>([0])
 {
     protected override long Apply(long command, CommandContext context) => State[0] += command;
 }
-
-[JsonSerializable(typeof(long[]))]
-internal sealed partial class KeyedSumJson : JsonSerializerContext;

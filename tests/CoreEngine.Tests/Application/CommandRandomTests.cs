@@ -4,13 +4,12 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using Xunit;
 
 namespace CoreEngine.Tests.Application;
 
-public sealed partial class CommandRandomTests
+public sealed class CommandRandomTests
 {
     [Fact]
     public void The_algorithm_is_fixed()
@@ -80,7 +79,7 @@ public sealed partial class CommandRandomTests
 
     private readonly record struct Released(ulong Index, ulong Term, ulong Stamp, int ApplicationVersion);
 
-    private sealed class Ids() : StateMachine<List<Guid>, int, CommandContext>([], IdsJson.Default)
+    private sealed class Ids() : PlainMachine<List<Guid>, int, CommandContext>([])
     {
         protected override CommandContext Apply(int command, CommandContext context)
         {
@@ -88,7 +87,4 @@ public sealed partial class CommandRandomTests
             return context;
         }
     }
-
-    [JsonSerializable(typeof(List<Guid>)), JsonSerializable(typeof(int)), JsonSerializable(typeof(CommandContext))]
-    private sealed partial class IdsJson : JsonSerializerContext;
 }

@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Protocol.Releases;
-using CoreEngine.Tests.Checkpoints;
 using CoreEngine.Tests.HotStuff;
 using Xunit;
 
@@ -93,7 +92,7 @@ public sealed class FormerMemberTests
         await cluster.UntilAsync(() => log.Any(line => line.Contains("history 0", StringComparison.Ordinal)));
     }
 
-    private sealed class Level() : StateMachine<long, long, long>(0, ListerJson.Default)
+    private sealed class Level() : PlainMachine<long, long, long>(0)
     {
         protected override long Apply(long command, CommandContext context) => RulesLevel;
     }

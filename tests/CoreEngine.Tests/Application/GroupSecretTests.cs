@@ -4,7 +4,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Tests.HotStuff;
@@ -12,7 +11,7 @@ using Xunit;
 
 namespace CoreEngine.Tests.Application;
 
-public sealed partial class GroupSecretTests
+public sealed class GroupSecretTests
 {
     [SimulatedTheory]
     [InlineData(false)]
@@ -128,7 +127,7 @@ public sealed partial class GroupSecretTests
 
     private sealed record Draw(Guid Id, bool IsPredictable);
 
-    private sealed class Drawer(int version) : StateMachine<List<Draw>, int, int>([], DrawerJson.Default)
+    private sealed class Drawer(int version) : PlainMachine<List<Draw>, int, int>([])
     {
         protected override int ApplicationVersion => version;
 
@@ -142,7 +141,4 @@ public sealed partial class GroupSecretTests
             return State.Count;
         }
     }
-
-    [JsonSerializable(typeof(List<Draw>)), JsonSerializable(typeof(int))]
-    private sealed partial class DrawerJson : JsonSerializerContext;
 }

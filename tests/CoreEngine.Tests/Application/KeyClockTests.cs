@@ -3,7 +3,6 @@
 using System;
 using System.Threading.Tasks;
 using CoreEngine.Simulation.Engines;
-using CoreEngine.Tests.Checkpoints;
 using CoreEngine.Tests.HotStuff;
 using Xunit;
 
@@ -44,7 +43,7 @@ public sealed class KeyClockTests
         Assert.All(cluster.Replicas, replica => Assert.Null(cluster[replica].Fault));
     }
 
-    private sealed class Counter() : StateMachine<long, long, long>(0, ListerJson.Default)
+    private sealed class Counter() : PlainMachine<long, long, long>(0)
     {
         protected override long Apply(long command, CommandContext context) => State += command;
     }

@@ -2,7 +2,6 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Linq;
-using System.Text.Json.Serialization;
 using CoreEngine.Model;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Json;
@@ -19,12 +18,14 @@ public sealed partial class StateBufferTests
     {
         const int Lines = 10_000;
         string line = new('x', 1000);
-        var snapshots = new StateSnapshots<List<string>>(new JsonFormat<List<string>>(LinesJson.Default), []);
-        List<string> state = [.. Enumerable.Repeat(line, Lines)];
-        _ = snapshots.Capture(state[..(Lines * 4 / 5)], 0);
+        var machine = new Text();
+        ((IReleasedMachine)machine).VerifyRelease();
+        machine.Append(line, Lines * 4 / 5);
+        _ = ((IStateMachine)machine).Capture();
+        machine.Append(line, Lines / 5);
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        _ = snapshots.Capture(state, 0);
+        _ = ((IStateMachine)machine).Capture();
         double allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
         Assert.InRange(allocated / (Lines * line.Length), 1, 2.5);
@@ -73,6 +74,12 @@ public sealed partial class StateBufferTests
         Assert.Equal(expected.ToArray(), buffer.Finish().ToArray());
     }
 
-    [JsonSerializable(typeof(List<string>))]
-    private sealed partial class LinesJson : JsonSerializerContext;
+    [Replicated]
+    internal sealed partial class Text
+    {
+        private readonly List<string> _lines = [];
+
+        [Command]
+        public void Append(string line, int count) => _lines.AddRange(Enumerable.Repeat(line, count));
+    }
 }

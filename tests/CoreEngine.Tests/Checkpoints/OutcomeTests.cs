@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Model;
@@ -15,7 +14,7 @@ using Xunit;
 namespace CoreEngine.Tests.Checkpoints;
 
 /// <summary>Proofs of verdicts and replies.</summary>
-public sealed class OutcomeTests
+public sealed partial class OutcomeTests
 {
     private static readonly IdempotencyKey Key = new(7, 7, TimeSpan.FromHours(1));
 
@@ -92,7 +91,7 @@ public sealed class OutcomeTests
         await using var cluster = new SignedCluster { Machine = static () => new Doubler() };
         await cluster.StartAsync(1, 2, 3, 4);
         (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
-        ISerializer<long> json = Serializers.Json<long>(KeyedSumJson.Default);
+        var json = new PlainJson<long>();
 
         CommitProof applied = await RunAsync(21, CommandStatus.Applied);
         Assert.True(applied.TryVerifyTypedReply(keys, id, 1, 21, json, 42, json, out _, out string? error), error);
@@ -217,12 +216,12 @@ public sealed class OutcomeTests
         (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
 
         CommitProof proof = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "7"u8])).Coordinate);
-        (var commands, var replies) = (
-            Serializers.Json<long>(ListerJson.Default), Serializers.Json<Dictionary<char, long>>(ListerJson.Default));
+        (var commands, var replies) = (Lister.Methods.Spread.Arguments, Lister.Methods.Spread.Result);
         Dictionary<char, long> reply = new() { ['b'] = 7, ['a'] = 7 };
-        Assert.True(proof.TryVerifyTypedReply(keys, id, 1, 7, commands, reply, replies, out _, out var error), error);
+        Assert.True(
+            proof.TryVerifyTypedReply(keys, id, 1, new(7), commands, reply, replies, out _, out var error), error);
         reply['a'] = 8;
-        Assert.False(proof.TryVerifyTypedReply(keys, id, 1, 7, commands, reply, replies, out _, out _));
+        Assert.False(proof.TryVerifyTypedReply(keys, id, 1, new(7), commands, reply, replies, out _, out _));
     }
 
     [SimulatedFact]
@@ -232,26 +231,28 @@ public sealed class OutcomeTests
         await cluster.StartAsync(1, 2, 3, 4);
         await cluster.UntilAsync(() => ((Cashier)cluster[1].Runtime.Machine).Rules is { IsStrict: true });
         (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
-        ISerializer<Charge> json = Serializers.Json<Charge>(ChargeJson.Default);
+        (var commands, var replies) = (Cashier.Methods.Pay.Arguments, Cashier.Methods.Pay.Result);
         var free = new Charge { Fee = 0 };
         var usual = new Charge();
         var tipped = new TippedCharge { Tip = 1 };
 
         CommandResult<Charge> result = await cluster.RetryAsync(
-            async () => await cluster[1].As<Cashier>().ProposeAsync(free), it => it.Status == CommandStatus.Applied);
+            async () => await cluster[1].As<Cashier>().PayAsync(free), it => it.Status == CommandStatus.Applied);
         CommitProof proof = await ProveAsync(cluster, 1, result.Receipt.Coordinate);
         Assert.Null(ErrorOf(free, free));
 
-        // The context writes the free charge like this. A proposer writes the usual one so, if a release added Fee.
+        // A proposer writes the usual charge like this, if a release added Fee.
         proof = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "{}"u8])).Coordinate);
         Assert.Null(ErrorOf(usual, usual));
         Assert.Equal("The proof is for another command.", ErrorOf(free, usual));
         Assert.Equal("A quorum signed another reply.", ErrorOf(usual, free));
-        Assert.Matches("^No proof can cover this command: .*holds a TippedCharge", ErrorOf(tipped, usual));
-        Assert.Matches("^No proof can cover this reply: .*holds a TippedCharge", ErrorOf(usual, tipped));
+        Assert.Equal("The proof is for another command.", ErrorOf(tipped, usual));
+        Assert.Equal("A quorum signed another reply.", ErrorOf(usual, tipped));
 
         string? ErrorOf(Charge command, Charge reply) =>
-            proof.TryVerifyTypedReply(keys, id, 1, command, json, reply, json, out _, out string? error) ? null : error;
+            proof.TryVerifyTypedReply(keys, id, 1, new(command), commands, reply, replies, out _, out string? error)
+                ? null
+                : error;
     }
 
     [SimulatedFact]
@@ -354,26 +355,34 @@ public sealed class OutcomeTests
         }
     }
 
-    private sealed class Doubler() : StateMachine<long[], long, long>([], KeyedSumJson.Default)
+    private sealed class Doubler() : PlainMachine<long[], long, long>([])
     {
         protected override long Apply(long command, CommandContext context) =>
             command >= 0 ? 2 * command : throw new CommandRejectedException("negative");
     }
 
-    private sealed class Lister(string order) : StateMachine<long, long, Dictionary<char, long>>(0, ListerJson.Default)
+    [Replicated]
+    internal sealed partial class Lister([NotStored] string order)
     {
-        protected override Dictionary<char, long> Apply(long command, CommandContext context) =>
-            order.ToDictionary(key => key, _ => command);
+        [Command, StoredAs("")]
+        public Dictionary<char, long> Spread([StoredAs("")] long value) => order.ToDictionary(key => key, _ => value);
     }
 
-    private sealed class TippedCharge : Charge
+    internal class Charge
+    {
+        public long Fee { get; set; } = 5;
+    }
+
+    internal sealed class TippedCharge : Charge
     {
         public long Tip { get; set; }
     }
 
-    private sealed class Cashier() : StateMachine<long, Charge, Charge>(0, ChargeJson.Default)
+    [Replicated]
+    internal sealed partial class Cashier
     {
-        protected override Charge Apply(Charge command, CommandContext context) => command;
+        [Command, StoredAs("")]
+        public Charge Pay([StoredAs("")] Charge charge) => charge;
     }
 
     /// <summary>Replies with zeros: a unit of them for each count in the command's first byte.</summary>
@@ -392,15 +401,3 @@ public sealed class OutcomeTests
         }
     }
 }
-
-[JsonSerializable(typeof(Dictionary<char, long>))]
-internal sealed partial class ListerJson : JsonSerializerContext;
-
-internal class Charge
-{
-    public long Fee { get; set; } = 5;
-}
-
-[JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
-[JsonSerializable(typeof(Charge))]
-internal sealed partial class ChargeJson : JsonSerializerContext;

@@ -1,6 +1,3 @@
-using System;
-using System.Collections.Generic;
-using System.Text.Json.Serialization;
 using CoreEngine.Typed;
 using Xunit;
 
@@ -10,44 +7,27 @@ namespace CoreEngine.Tests.Checkpoints;
 public sealed partial class ProvenValuesTests
 {
     [Fact]
-    public void A_reply_cannot_claim_a_member_that_its_context_omits()
-    {
-        Assert.False(ProvenValues.IsReply("{}"u8, new() { Fee = 0 }, Serializers.Json<Charge>(ChargeJson.Default)));
-    }
+    public void A_reply_cannot_claim_a_member_that_its_proof_omits() =>
+        Assert.False(ProvenValues.IsReply("{}"u8, new() { Fee = 0 }, OutcomeTests.Cashier.Methods.Pay.Result));
 
     [Theory]
     [InlineData(0, true)]
     [InlineData(999, false)]
-    public void An_omitted_argument_can_be_claimed_only_as_it_is_read(int paid, bool matches)
-    {
-        ISerializer<Payment> json = Serializers.Json<Payment>(LaterJson.Default);
-
-        Assert.Equal(matches, ProvenValues.IsReply("{}"u8, new(paid), json));
-        Assert.Equal(matches, ProvenValues.IsCommand("{}"u8, new(paid), json));
-    }
+    public void An_omitted_argument_can_be_claimed_only_as_it_is_read(int paid, bool matches) =>
+        Assert.Equal(matches, ProvenValues.IsCommand("{}"u8, new(paid), Till.Methods.Pay.Arguments));
 
     [Fact]
     public void An_unsorted_reply_matches() => Assert.True(ProvenValues.IsReply(
-        """{"b":1,"a":2}"""u8,
-        new() { ['b'] = 1, ['a'] = 2 },
-        Serializers.Json<Dictionary<char, long>>(ListerJson.Default)));
+        """{"b":1,"a":2}"""u8, new() { ['b'] = 1, ['a'] = 2 }, OutcomeTests.Lister.Methods.Spread.Result));
 
     [Fact]
-    public void A_command_that_its_constructor_refuses_matches_nothing() => Assert.False(
-        ProvenValues.IsCommand("""{"Count":-1}"""u8, new(1), Serializers.Json<Order>(LaterJson.Default)));
+    public void A_command_that_cannot_be_read_matches_nothing() =>
+        Assert.False(ProvenValues.IsCommand("""{"Paid":"much"}"""u8, new(1), Till.Methods.Pay.Arguments));
 
-    internal sealed class Payment(int paid)
+    [Replicated]
+    internal sealed partial class Till
     {
-        public int Paid { get; } = paid;
+        [Command, StoredAs("")]
+        public int Pay(int paid = 0) => paid;
     }
-
-    internal sealed record Order(int Count)
-    {
-        public int Count { get; init; } = Count >= 0 ? Count : throw new InvalidOperationException("negative");
-    }
-
-    [JsonSourceGenerationOptions(IgnoreReadOnlyProperties = true)]
-    [JsonSerializable(typeof(Payment))]
-    [JsonSerializable(typeof(Order))]
-    private sealed partial class LaterJson : JsonSerializerContext;
 }

@@ -196,7 +196,7 @@ public sealed class RejectionTests : IDisposable
 
     private ValueTask<Engine> OpenAsync() => Engine.OpenAsync(HostProcess.Options(Data));
 
-    private sealed class Stock() : StateMachine<long[], long, long>([0], KeyedSumJson.Default)
+    private sealed class Stock() : PlainMachine<long[], long, long>([0])
     {
         protected override long Apply(long command, CommandContext context) => command switch
         {
@@ -207,7 +207,8 @@ public sealed class RejectionTests : IDisposable
     }
 
     private sealed class SqlStock(string database)
-        : SqliteStateMachine<long, long>(() => new SqliteConnection(database), KeyedSumJson.Default)
+        : SqliteStateMachine<long, long>(
+            () => new SqliteConnection(database), new PlainJson<long>(), new PlainJson<long>())
     {
         protected override string Schema => "CREATE TABLE stock (amount INTEGER CHECK (amount >= 0))";
 

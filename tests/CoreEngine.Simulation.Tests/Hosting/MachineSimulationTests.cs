@@ -1,7 +1,6 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
-using System.Text.Json.Serialization;
 using System.Threading;
 using Xunit;
 
@@ -115,17 +114,14 @@ public sealed partial class MachineSimulationTests
         Faults = TimeSpan.FromSeconds(3),
     };
 
-    private sealed class Sum(int salt) : StateMachine<int, int, int>(0, SumJson.Default)
+    [Replicated]
+    internal sealed partial class Sum([NotStored] int salt)
     {
-        protected override int Apply(int command, CommandContext context)
-        {
-            State += command + salt;
-            return 0;
-        }
-    }
+        public int State { get; private set; }
 
-    [JsonSerializable(typeof(int))]
-    private sealed partial class SumJson : JsonSerializerContext;
+        [Command, StoredAs("")]
+        public void Add([StoredAs("")] int amount) => State += amount + salt;
+    }
 
     private sealed class Ledger : IStateMachine
     {

@@ -15,7 +15,7 @@ namespace CoreEngine.Simulation.Tests.Releases;
 internal sealed class Clients(IPlatform platform, ReleaseHistory history, ReleasePlan plan, Prng random)
 {
     private static readonly string[] Garbage =
-        ["", "null", "[1]", "{\"$type\":\"deposit\",\"Id\":", "{\"$type\":\"loan\",\"Id\":1}", "\u0001\u0002"];
+        ["", "null", "[1]", "{\"$type\":\"Deposit\",\"Id\":", "{\"$type\":\"loan\",\"Id\":1}", "\u0001\u0002"];
 
     private readonly List<(Node Node, Group Group, Func<bool> Poll)> _calls = [];
     private readonly List<Order> _keyed = [];

@@ -1,7 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Text.Json;
+using System.Text;
 using CoreEngine.Model;
 using Xunit;
 
@@ -39,7 +39,7 @@ public sealed class ReleaseSimulationTests
     [Fact]
     public void MachineSimulation_RunsATypedStateMachine()
     {
-        var simulation = new MachineSimulation<Bank<State2, Command3, Reply2>>
+        var simulation = new MachineSimulation<TransferBank>
         {
             Machine = static () => new(new BankSetup(Version: 0, IsInline: true, History: null)),
             Command = static random => random.Chance(1, 20) ? [1, 2, 3] : DrawDeposit(random),
@@ -49,12 +49,12 @@ public sealed class ReleaseSimulationTests
         SimulationReport report = simulation.Run();
         Assert.True(report is { IsSound: true, Acknowledged: > 100 }, report.ToString());
 
-        report = (simulation with { Invariant = static bank => bank.State.Balances.Count == 5 ? "five" : null }).Run();
+        report = (simulation with { Invariant = static bank => bank.Money.Count == 5 ? "five" : null }).Run();
         Assert.Contains("five", report.Failure, StringComparison.Ordinal);
     }
 
-    private static byte[] DrawDeposit(Prng random) => JsonSerializer.SerializeToUtf8Bytes(
-        new Deposit3(random.Between(1, 100), (int)random.Between(0, 5), 1), BankJson.Default.Command3);
+    private static byte[] DrawDeposit(Prng random) => Encoding.UTF8.GetBytes(
+        $$"""{"$type":"Deposit","Amount":{{random.Between(1, 100)}},"Account":{{random.Between(0, 5)}},"Id":1}""");
 
     private static void AssertPasses(int first, int seeds)
     {

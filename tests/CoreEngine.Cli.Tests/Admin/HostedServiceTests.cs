@@ -5,7 +5,6 @@ using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Crypto;
@@ -248,12 +247,9 @@ public sealed class HostedServiceTests : IDisposable
     }
 }
 
-internal sealed class Adder() : StateMachine<long, long, long>(0, AdderJson.Default)
+internal sealed class Adder() : PlainMachine<long, long, long>(0)
 {
     internal long Value => State;
 
     protected override long Apply(long command, CommandContext context) => State += command;
 }
-
-[JsonSerializable(typeof(long))]
-internal sealed partial class AdderJson : JsonSerializerContext;

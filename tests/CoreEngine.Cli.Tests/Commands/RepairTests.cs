@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Security.Cryptography.X509Certificates;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Tests.Lifecycle;
@@ -230,7 +229,8 @@ public sealed class RepairTests
     private sealed record Release(string Path, string Schema, string? Migration = null);
 
     private sealed class Rows(Release release) : SqliteStateMachine<int, int>(
-        () => new SqliteConnection($"Data Source={release.Path};Pooling=False"), RepairJson.Default)
+        () => new SqliteConnection($"Data Source={release.Path};Pooling=False"),
+        new PlainJson<int>(), new PlainJson<int>())
     {
         internal string Column => Query("SELECT * FROM t", static row => row.GetName(0))[0];
 
@@ -246,6 +246,3 @@ public sealed class RepairTests
         }
     }
 }
-
-[JsonSerializable(typeof(int))]
-internal sealed partial class RepairJson : JsonSerializerContext;

@@ -7,7 +7,6 @@ using System.Net;
 using System.Net.Http;
 using System.Net.Http.Json;
 using System.Text;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting;
@@ -15,7 +14,6 @@ using CoreEngine.Hosting.Tests;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
-using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Simulation.Engines;
 using CoreEngine.Yjs;
@@ -28,7 +26,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace CoreEngine.Cli.Tests.Lifecycle;
 
 /// <summary>Web applications in this process, which take commands through their admin endpoint.</summary>
-internal sealed class HostedDeployment : IDeployment
+internal sealed partial class HostedDeployment : IDeployment
 {
     private const string Token = "0123456789abcdef";
     private const uint TenantId = 77;
@@ -153,17 +151,16 @@ internal sealed class HostedDeployment : IDeployment
         switch (part)
         {
             case Parts.Group:
-                return (await Hosts.Group<Numbers>(id).ProposeAsync(number, token)).Status == CommandStatus.Applied;
+                return (await Hosts.Group<Numbers>(id).AddAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Tenant:
-                return (await _tenants[id].ProposeAsync(number, token)).Status == CommandStatus.Applied;
+                return (await _tenants[id].AddAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Locks:
                 return await _outside.LockAsync(Get<LockProvider>(id), token);
             case Parts.Outbox:
-                var emitted = await Hosts.Group<OutsideParts.Emitter>(id)
-                    .ProposeAsync(new OutboxCommand<int>(number), token);
+                var emitted = await Hosts.Group<OutsideParts.Emitter>(id).AddAsync(number, token);
                 return emitted.Status == CommandStatus.Applied;
             case Parts.Sqlite:
-                return (await Hosts.Group<Rows>(id).ProposeAsync(number, token)).Status == CommandStatus.Applied;
+                return (await Hosts.Group<Rows>(id).AddAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Store:
                 return (await Get<ShardedStore>(id).PutAsync(KeyOf(number), new byte[100], token)).IsCommitted;
             case Parts.Cache:
@@ -350,17 +347,22 @@ internal sealed class HostedDeployment : IDeployment
         }
     }
 
-    private sealed class Numbers() : StateMachine<List<int>, int, int>([], NumbersJson.Default)
+    [Replicated]
+    internal sealed partial class Numbers
     {
-        protected override int Apply(int command, CommandContext context)
+        public List<int> State { get; } = [];
+
+        [Command]
+        public int Add(int number)
         {
-            State.Add(command);
+            State.Add(number);
             return State.Count;
         }
     }
 
-    internal sealed class Rows(EngineOptions options) : SqliteStateMachine<int, int>(
-        () => new SqliteConnection($"Data Source={options.Directory}/rows.db;Pooling=False"), NumbersJson.Default)
+    [Replicated]
+    internal sealed partial class Rows(EngineOptions options)
+        : ReplicatedDatabase(() => new SqliteConnection($"Data Source={options.Directory}/rows.db;Pooling=False"))
     {
         /// <summary>Makes every command fail as on a full volume.</summary>
         internal bool IsFull { get; set; }
@@ -369,11 +371,9 @@ internal sealed class HostedDeployment : IDeployment
 
         internal int[] ReadAll() => [.. Query("SELECT number FROM numbers", static row => row.GetInt32(0))];
 
-        protected override int Apply(int command, CommandContext context) => IsFull
+        [Command]
+        public int Add(int number) => IsFull
             ? throw new SqliteException("SQLite Error 13: 'database or disk is full'.", 13)
-            : Execute("INSERT INTO numbers VALUES ($1)", command);
+            : Execute("INSERT INTO numbers VALUES ($1)", number);
     }
 }
-
-[JsonSerializable(typeof(List<int>))]
-internal sealed partial class NumbersJson : JsonSerializerContext;

@@ -11,7 +11,7 @@ namespace CoreEngine.Cli.Tests.Lifecycle;
 
 /// <summary>A system that outlives the cluster. It receives the outbox's effects, and the fencing tokens of a lock.
 /// </summary>
-internal sealed class OutsideParts : IEffectSink
+internal sealed partial class OutsideParts : IEffectSink
 {
     private readonly ConcurrentDictionary<string, int> _effects = new();
     private readonly Lock _gate = new();
@@ -53,12 +53,16 @@ internal sealed class OutsideParts : IEffectSink
         : part == Parts.Locks ? numbers
         : _effects.Values.Distinct();
 
-    internal sealed class Emitter() : OutboxStateMachine<int, int, int>(0, NumbersJson.Default)
+    [Replicated]
+    internal sealed partial class Emitter : ReplicatedOutbox
     {
-        protected override int Apply(int command, CommandContext context)
+        private int _count;
+
+        [Command]
+        public int Add(int number)
         {
-            Emit(key: $"{command % 4}", payload: $"{command}");
-            return ++State;
+            Emit(key: $"{number % 4}", payload: $"{number}");
+            return ++_count;
         }
     }
 }

@@ -54,7 +54,7 @@ public class BacklogTests
         Assert.True(log.Apply(Commands[0]));
         byte[] snapshot = log.Backlog.ToBytes();
         var command = new ArrayBufferWriter<byte>();
-        new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), new()).Serialize(7, command);
+        new CommandFormat<int>(new PlainJson<int>(), new()).Serialize(7, command);
 
         Assert.Equal(
             "01010300" + "01" + "01020001620262310101780100" + "020000000000" + "00000000000000" + "01"
@@ -70,9 +70,9 @@ public class BacklogTests
     [Fact]
     public void A_decoded_command_is_written_back_with_its_own_limits()
     {
-        var format = new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), new());
+        var format = new CommandFormat<int>(new PlainJson<int>(), new());
         var proposed = new ArrayBufferWriter<byte>();
-        new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), Small).Serialize(7, proposed);
+        new CommandFormat<int>(new PlainJson<int>(), Small).Serialize(7, proposed);
 
         Assert.All([proposed.WrittenSpan.ToArray(), Commands[0].ToBytes()], bytes =>
         {
@@ -190,7 +190,8 @@ public class BacklogTests
         Assert.True(report.IsSound, report.ToString());
     }
 
-    private sealed class Counter() : OutboxStateMachine<int, int, int>(0, MailerJson.Default, Small)
+    private sealed class Counter() : OutboxStateMachine<int, int, int>(
+        0, new PlainJson<int>(), new PlainJson<int>(), new PlainJson<int>(), Small)
     {
         protected override int Apply(int command, CommandContext context)
         {

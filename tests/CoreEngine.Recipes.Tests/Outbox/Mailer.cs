@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Text.Json.Serialization;
 using CoreEngine.Recipes.Outbox;
 
 namespace CoreEngine.Recipes.Tests.Outbox;
@@ -9,8 +8,8 @@ internal sealed record Mail(string? Key, string Text, int Copies = 1);
 
 /// <summary>Changes its state before it emits, which is the order in which a refusal could leave half a change.
 /// </summary>
-internal sealed class Mailer(OutboxLimits? limits = null)
-    : OutboxStateMachine<List<string>, Mail, int>([], MailerJson.Default, limits)
+internal sealed class Mailer(OutboxLimits? limits = null) : OutboxStateMachine<List<string>, Mail, int>(
+    [], new PlainJson<List<string>>(), new PlainJson<Mail>(), new PlainJson<int>(), limits)
 {
     protected override bool MayEmit(Mail command) => command.Copies > 0;
 
@@ -27,7 +26,3 @@ internal sealed class Mailer(OutboxLimits? limits = null)
         return command.Text == "reject" ? throw new CommandRejectedException("Rejected.") : State.Count;
     }
 }
-
-[JsonSerializable(typeof(Mail))]
-[JsonSerializable(typeof(List<string>))]
-internal sealed partial class MailerJson : JsonSerializerContext;

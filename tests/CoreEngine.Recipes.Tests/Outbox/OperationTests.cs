@@ -147,8 +147,8 @@ public class OperationTests
     public void A_share_travels_with_its_command_and_holds_in_a_raw_backlog_after_a_snapshot()
     {
         var bytes = new ArrayBufferWriter<byte>();
-        new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), Shared).Serialize(7, bytes);
-        var reader = new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), new());
+        new CommandFormat<int>(new PlainJson<int>(), Shared).Serialize(7, bytes);
+        var reader = new CommandFormat<int>(new PlainJson<int>(), new());
         Assert.Equal("016F7574626F78" + "061914E807010137", Convert.ToHexString(bytes.WrittenSpan));
         Assert.Equal(Shared, reader.Deserialize(bytes.WrittenSpan).Limits);
         Assert.All([0, 101], n => Assert.Throws<ArgumentException>(() => new Mailer(new() { MaxKeyPercent = n })));

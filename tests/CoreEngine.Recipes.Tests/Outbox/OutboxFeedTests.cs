@@ -23,7 +23,7 @@ public class OutboxFeedTests
         _ = await group.ProposeAsync("not a command"u8);
 
         List<FeedItem> items = await group.ReadFeedAsync(follow: false).ToListAsync();
-        ISerializer<Mail> json = Serializers.Json<Mail>(MailerJson.Default);
+        var json = new PlainJson<Mail>();
         Assert.True(items.Count > 4, "the feed has no acknowledgement");
         Assert.Equal(
             [new("a", "a1"), new("b", "b1"), new Mail("a", "a2")],

@@ -85,14 +85,14 @@ public sealed class FaultRemedyTests
         return await cluster.CheckAsync(1, "live");
     }
 
-    private sealed class Unsaveable() : StateMachine<int, int, int>(100, TallyJson.Default), IStateMachine
+    private sealed class Unsaveable() : PlainMachine<int, int, int>(100), IStateMachine
     {
         ISnapshot? IStateMachine.Capture() => null;
 
         protected override int Apply(int divisor, CommandContext context) => State /= divisor;
     }
 
-    private sealed class Thrower() : StateMachine<int, string, int>(0, TallyJson.Default)
+    private sealed class Thrower() : PlainMachine<int, string, int>(0)
     {
         protected override int Apply(string command, CommandContext context) => throw (command switch
         {

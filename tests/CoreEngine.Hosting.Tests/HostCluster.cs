@@ -18,7 +18,7 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests;
 
 /// <summary>Generic hosts in this process, with real directories, in real or virtual time.</summary>
-internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAsyncDisposable
+internal sealed partial class HostCluster(int size, Action<CoreEngineBuilder> add) : IAsyncDisposable
 {
     private readonly ConcurrentDictionary<int, IHost> _hosts = [];
     private readonly int _ports = TestPorts.Below(size);
@@ -57,13 +57,17 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
     }
 
     /// <summary>Retries across elections, which a loaded machine can cause at any time.</summary>
-    internal static async Task<CommandResult<TReply>> CommitAsync<TCommand, TReply>(
-        IGroup<TypedStateMachine<TCommand, TReply>> group, TCommand command)
+    internal static Task<CommandResult<TReply>> CommitAsync<TCommand, TReply>(
+        IGroup<TypedStateMachine<TCommand, TReply>> group, TCommand command) =>
+        CommitAsync(key => group.ProposeAsync(command, key));
+
+    internal static async Task<CommandResult<TReply>> CommitAsync<TReply>(
+        Func<IdempotencyKey, ValueTask<CommandResult<TReply>>> propose)
     {
         var key = IdempotencyKey.Of(Ambient.NewGuid(), TimeSpan.FromHours(1));
         CommandResult<TReply> result = default;
         await Polling.UntilAsync(async () =>
-            (result = await group.ProposeAsync(command, key)).Receipt.Outcome == Model.Outcome.Committed);
+            (result = await propose(key)).Receipt.Outcome == Model.Outcome.Committed);
         return result;
     }
 

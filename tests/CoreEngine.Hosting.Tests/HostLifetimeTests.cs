@@ -173,7 +173,7 @@ public class HostLifetimeTests
             UntilAsync(async () => (await group.SnapshotAsync()).IsTaken)));
     }
 
-    private sealed class Circular(IGroup<Circular> self) : StateMachine<int, int, string>(0, TallyJson.Default)
+    private sealed class Circular(IGroup<Circular> self) : PlainMachine<int, int, string>(0)
     {
         protected override string Apply(int command, CommandContext context) => self.Group.Name;
     }

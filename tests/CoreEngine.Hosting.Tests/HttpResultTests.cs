@@ -34,7 +34,7 @@ public sealed class HttpResultTests
         (Add Command, string Id, int Status)[] calls =
         [
             (new("a"), "1", 200), (new("a"), "1", 200), (new("b"), "1", 422), (new("a", -1), "2", 409),
-            (new("nan"), "3", 202), (new(new string('x', 600_000)), "4", 422),
+            (new(new string('x', 600_000)), "4", 422),
             (new("c") { ReplyPadding = 70_000 }, "5", 202), (new("c") { ReplyPadding = 70_000 }, "5", 410),
         ];
         foreach ((Add command, string id, int status) in calls)

@@ -5,7 +5,6 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Http;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
@@ -189,7 +188,8 @@ public class OutboxHostingTests
     }
 }
 
-internal sealed class Invoices() : OutboxStateMachine<long, string, long>(0, InvoicesJson.Default)
+internal sealed class Invoices() : OutboxStateMachine<long, string, long>(
+    0, new PlainJson<long>(), new PlainJson<string>(), new PlainJson<long>())
 {
     protected override long Apply(string command, CommandContext context)
     {
@@ -197,7 +197,3 @@ internal sealed class Invoices() : OutboxStateMachine<long, string, long>(0, Inv
         return ++State;
     }
 }
-
-[JsonSerializable(typeof(string))]
-[JsonSerializable(typeof(long))]
-internal sealed partial class InvoicesJson : JsonSerializerContext;

@@ -112,7 +112,7 @@ public sealed class ProblemTests
         return values;
     }
 
-    private sealed class Versioned(int version) : StateMachine<int, string, int>(0, TallyJson.Default)
+    private sealed class Versioned(int version) : PlainMachine<int, string, int>(0)
     {
         protected override int ApplicationVersion => version;
 

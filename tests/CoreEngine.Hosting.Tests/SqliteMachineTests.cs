@@ -204,7 +204,8 @@ public class SqliteMachineTests
 }
 
 internal sealed class SqlNotes(EngineOptions options) : SqliteStateMachine<string, string>(
-    () => new SqliteConnection($"Data Source={options.Directory}/notes.db"), TallyJson.Default)
+    () => new SqliteConnection($"Data Source={options.Directory}/notes.db"),
+    new PlainJson<string>(), new PlainJson<string>())
 {
     protected override string Schema => "CREATE TABLE notes (text)";
 
@@ -218,7 +219,8 @@ internal sealed class SqlNotes(EngineOptions options) : SqliteStateMachine<strin
 
 /// <summary>Runs each command as SQL and replies with the first column.</summary>
 internal sealed class SqlRunner(EngineOptions options) : SqliteStateMachine<string, string>(
-    () => new SqliteConnection($"Data Source={options.Directory}/state.db;Pooling=false"), TallyJson.Default)
+    () => new SqliteConnection($"Data Source={options.Directory}/state.db;Pooling=false"),
+    new PlainJson<string>(), new PlainJson<string>())
 {
     internal int Calls { get; private set; }
 
@@ -251,8 +253,8 @@ internal sealed class SqlScript(string schema)
     }
 }
 
-internal sealed class ScriptedSql(EngineOptions options, SqlScript script)
-    : SqliteStateMachine<string, string>(() => script.Connect(options.Directory), TallyJson.Default)
+internal sealed class ScriptedSql(EngineOptions options, SqlScript script) : SqliteStateMachine<string, string>(
+    () => script.Connect(options.Directory), new PlainJson<string>(), new PlainJson<string>())
 {
     protected override string Schema => script.Schema;
 

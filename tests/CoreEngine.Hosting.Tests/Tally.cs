@@ -1,48 +1,31 @@
 using System;
 using System.Collections.Generic;
-using System.Text.Json.Serialization;
+using System.Threading.Tasks;
 
 namespace CoreEngine.Hosting.Tests;
 
-internal sealed record Add(string Name, int Amount = 1, int ReplyPadding = 0);
+[Replicated]
+internal sealed partial record Add(string Name, int Amount = 1, int ReplyPadding = 0);
 
 internal sealed record Total(double Value, string Padding, DateTimeOffset Time);
 
-[JsonSerializable(typeof(Add))]
-[JsonSerializable(typeof(Total))]
-[JsonSerializable(typeof(SortedDictionary<string, int>))]
-[JsonSerializable(typeof(ReadOnlyState))]
-[JsonSerializable(typeof(List<(int, int)>))]
-[JsonSerializable(typeof(PrivateState))]
-internal sealed partial class TallyJson : JsonSerializerContext;
-
-internal sealed class ReadOnlyState
-{
-    public List<string> Names { get; } = [];
-
-    public Stack<string> Undo { get; set; } = [];
-
-    public KeyValuePair<int, Guid?> Pair { get; set; }
-}
-
-internal sealed class PrivateState
-{
-    private int _count;
-
-    public string? Name { get; set; }
-
-    internal int Next() => ++_count;
-}
-
 /// <summary>Keeps a total for each name. Special names and amounts make it fail in each possible way.</summary>
-internal sealed class Tally() : StateMachine<SortedDictionary<string, int>, Add, Total>([], TallyJson.Default)
+[Replicated]
+internal sealed partial class Tally
 {
+    [StoredAs("")]
+    internal SortedDictionary<string, int> State { get; } = [];
+
+    [NotStored]
     internal int Calls { get; private set; }
 
     /// <summary>Makes this replica disagree with the others.</summary>
+    [NotStored]
     internal bool RejectsAll { get; set; }
 
-    protected override Total Apply(Add command, CommandContext context)
+    /// <summary>The log holds only the argument, so tests can write the command as raw bytes.</summary>
+    [Command, StoredAs("")]
+    public Total Propose([StoredAs("")] Add command, CommandContext context)
     {
         Calls++;
         if (command.Amount < 0 || RejectsAll)
@@ -52,6 +35,12 @@ internal sealed class Tally() : StateMachine<SortedDictionary<string, int>, Add,
 
         ArgumentOutOfRangeException.ThrowIfEqual(command.Name, "bug");
         int total = State[command.Name] = State.GetValueOrDefault(command.Name) + command.Amount;
-        return new(command.Name == "nan" ? double.NaN : total, new string('x', command.ReplyPadding), context.Time);
+        return new(total, new string('x', command.ReplyPadding), context.Time);
     }
+}
+
+internal sealed partial class HostCluster
+{
+    internal static Task<CommandResult<Total>> CommitAsync(IGroup<Tally> tally, Add command) =>
+        CommitAsync(key => tally.ProposeAsync(command, key));
 }

@@ -67,7 +67,6 @@ public class TypedMachineTests
         }
 
         Assert.Equal(CommandStatus.ReplyLost, (await tally.ProposeAsync(new Add("a", ReplyPadding: 70_000))).Status);
-        Assert.Equal(CommandStatus.ReplyLost, (await tally.ProposeAsync(new Add("nan"))).Status);
         CommandResult<Total> huge = await tally.ProposeAsync(new Add(new string('n', 600_000)));
         Assert.Equal(RefusalCode.EntryTooLarge, huge.Receipt.Refusal.Code);
         await using Session session = await tally.Group.OpenSessionAsync();
@@ -119,29 +118,12 @@ public class TypedMachineTests
     }
 
     [SimulatedFact]
-    public async Task State_that_JSON_would_lose_is_refused()
+    public async Task A_reply_that_its_serializer_refuses_is_lost_and_the_command_is_applied()
     {
-        Assert.Matches("JsonSerializable", Assert.Throws<ArgumentException>(() => new Holder<decimal>()).Message);
-        Assert.Matches("Item1", Assert.Throws<ArgumentException>(() => new Holder<List<(int, int)>>()).Message);
-        Assert.Matches(
-            "_count.*internal.*JsonConverter",
-            Assert.Throws<ArgumentException>(() => new Holder<PrivateState>()).Message);
-
-        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Holder<ReadOnlyState>>("names"));
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Ratio>("ratio"));
         await cluster.StartAllAsync();
-        IGroup<Holder<ReadOnlyState>> names = cluster.Group<Holder<ReadOnlyState>>();
-        Assert.Null((await names.ProposeAsync("a")).Reply);
-        Assert.True((await names.Group.SnapshotAsync()).IsTaken);
-        await cluster.StopAsync(1);
-        await cluster.StartAllAsync();
-        names = cluster.Group<Holder<ReadOnlyState>>();
-        Assert.Null((await names.ProposeAsync("b")).Reply);
-        Assert.Equal(["a", "b"], names.Machine.State.Names);
-
-        // JSON reverses a stack, which now has two items.
-        Assert.Equal(RefusalCode.SnapshotFailed, (await names.Group.SnapshotAsync()).Refusal.Code);
-        await cluster.StopAsync(1);
-        Assert.Contains(cluster.Log, static line => line.Contains("ReadOnlyState.Undo", StringComparison.Ordinal));
+        Assert.Equal(CommandStatus.ReplyLost, (await cluster.Group<Ratio>().ProposeAsync(0)).Status);
+        Assert.Equal(2, (await cluster.Group<Ratio>().ProposeAsync(1)).Reply);
     }
 
     [SimulatedFact]
@@ -157,15 +139,10 @@ public class TypedMachineTests
         Assert.Matches("diverged", cluster.Group<Tally>(3).Group.Fault!.Reason);
     }
 
-    private sealed class Holder<T>() : StateMachine<T, string, string?>(new(), TallyJson.Default)
-        where T : new()
+    /// <summary>System.Text.Json refuses an infinite number.</summary>
+    private sealed class Ratio() : PlainMachine<int, int, double>(0)
     {
-        protected override string? Apply(string command, CommandContext context)
-        {
-            (State as ReadOnlyState)?.Names.Add(command);
-            (State as ReadOnlyState)?.Undo.Push(command);
-            return null;
-        }
+        protected override double Apply(int command, CommandContext context) => ++State / (double)command;
     }
 
     private sealed class Sum() : StateMachine<long, long, long>(0, new Binary(), new Binary(), new Binary())

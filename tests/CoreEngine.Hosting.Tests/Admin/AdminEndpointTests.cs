@@ -405,7 +405,8 @@ public sealed class AdminEndpointTests : IDisposable
     }
 }
 
-internal sealed class Fragile() : OutboxStateMachine<long, string, long>(0, InvoicesJson.Default)
+internal sealed class Fragile() : OutboxStateMachine<long, string, long>(
+    0, new PlainJson<long>(), new PlainJson<string>(), new PlainJson<long>())
 {
     internal bool Throws { get; set; }
 

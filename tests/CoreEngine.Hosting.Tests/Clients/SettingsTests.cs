@@ -20,14 +20,14 @@ public sealed class SettingsTests
     [SimulatedFact]
     public async Task One_error_lists_all_that_a_client_cannot_use()
     {
-        await using var site = new ClientSite(1, static it => it.AddGroup<Tally>("tally").AddDocument("doc")
+        await using var site = new ClientSite(1, static it => it.AddGroup<StatelessMachine>("raw").AddDocument("doc")
             .AddShardedStore().AddSignalRBackplane().AddGroup<Notes>("signed")
             .ConfigureHotStuff("signed", static it => it));
 
         var error = await Assert.ThrowsAnyAsync<OptionsValidationException>(() => site.LaunchClientAsync(A));
 
         Assert.All(
-            ["'tally'", "'doc'", "'store'", "SignalR", "HotStuff group 'signed'", "Add these only if"],
+            ["'raw'", "'doc'", "'store'", "SignalR", "HotStuff group 'signed'", "Add these only if"],
             text => Assert.Contains(text, error.Message, StringComparison.Ordinal));
     }
 

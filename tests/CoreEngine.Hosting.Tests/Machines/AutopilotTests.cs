@@ -309,23 +309,23 @@ public sealed class AutopilotTests
         using var volume = new ScratchDirectory();
         await using HostCluster cluster = Create(3, engine =>
         {
-            engine.Services.AddKeyedSingleton("account", (services, _) => new SqlAccount<Change>(
+            engine.Services.AddKeyedSingleton("account", (services, _) => new SqlAccount(
                 new(), volume.Sub($"{services.GetRequiredService<EngineOptions>().Replica}.db")));
-            engine.AddGroup<SqlAccount<Change>>("account").AddGroup<Tally>("a");
+            engine.AddGroup<SqlAccount>("account").AddGroup<Tally>("a");
         });
         await StartAsync(cluster, 1, 2, 3);
         await ExpectAsync(cluster, 1, [1, 2, 3]);
-        IGroup<SqlAccount<Change>> account = cluster.Group<SqlAccount<Change>>(3);
+        IGroup<SqlAccount> account = cluster.Group<SqlAccount>(3);
         for (int i = 0; i < 3; i++)
         {
-            _ = await HostCluster.CommitAsync<Change, string>(account, new Deposit(1));
+            _ = await HostCluster.CommitAsync(key => account.PayInAsync(1, 0, key));
             _ = await account.Group.SnapshotAsync();
         }
 
         await cluster.StopAsync([3], losesDisks: true);
         await StartAsync(cluster, 3);
         await ExpectAsync(cluster, 2, [1, 2, 3]);
-        Assert.Equal(3, (await cluster.Group<SqlAccount<Change>>(3).QueryAsync(static it => it.Balance)).Value);
+        Assert.Equal(3, (await cluster.Group<SqlAccount>(3).QueryAsync(static it => it.Balance)).Value);
     }
 
     [SimulatedFact]

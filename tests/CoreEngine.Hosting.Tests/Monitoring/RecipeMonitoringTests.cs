@@ -168,7 +168,8 @@ public sealed class RecipeMonitoringTests
     }
 
     private sealed class Letters() : OutboxStateMachine<long, string, long>(
-        0, InvoicesJson.Default, new() { MaxEffects = 10, HeadroomEffects = 1 })
+        0, new PlainJson<long>(), new PlainJson<string>(), new PlainJson<long>(),
+        new() { MaxEffects = 10, HeadroomEffects = 1 })
     {
         protected override long Apply(string command, CommandContext context)
         {

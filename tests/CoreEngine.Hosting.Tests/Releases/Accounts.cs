@@ -2,8 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Nodes;
-using System.Text.Json.Serialization;
 using System.Threading.Tasks;
+using CoreEngine.Generated;
 using CoreEngine.Recipes.Outbox;
 using Microsoft.Data.Sqlite;
 
@@ -67,7 +67,7 @@ internal sealed record Release(int Version = 0, string Unit = "")
         : (change.Effect() * (context.ApplicationVersion + 1)) - (change.Amount == 0 ? 0 : Fee);
 }
 
-[JsonDerivedType(typeof(OldDeposit), "deposit")]
+/// <summary>What the first release can be asked.</summary>
 internal abstract record OldChange(long Amount) : IChange
 {
     public long Effect() => Amount;
@@ -75,8 +75,7 @@ internal abstract record OldChange(long Amount) : IChange
 
 internal sealed record OldDeposit(long Amount) : OldChange(Amount);
 
-[JsonDerivedType(typeof(Deposit), "deposit")]
-[JsonDerivedType(typeof(Withdrawal), "withdrawal")]
+/// <summary>The second release adds a parameter and a command.</summary>
 internal abstract record Change(long Amount) : IChange
 {
     public long Effect() => this is Deposit deposit ? Amount + deposit.Bonus : -Amount;
@@ -86,17 +85,11 @@ internal sealed record Deposit(long Amount, long Bonus = 0) : Change(Amount);
 
 internal sealed record Withdrawal(long Amount) : Change(Amount);
 
-[JsonSerializable(typeof(OldChange))]
-[JsonSerializable(typeof(Change))]
-[JsonSerializable(typeof(string))]
-internal sealed partial class AccountJson : JsonSerializerContext;
-
-internal sealed class MemoryAccount<T>(Release release)
-    : StateMachine<long, T, string>(0, AccountJson.Default), IAccount
-    where T : IChange
+internal abstract class MemoryBalance([NotStored] Release release) : ReplicatedClass, IAccount
 {
-    public long Balance => State;
+    public long Balance { get; private set; }
 
+    [NotStored]
     public long Drift { get; set; }
 
     protected override int ApplicationVersion => release.Version;
@@ -104,37 +97,85 @@ internal sealed class MemoryAccount<T>(Release release)
     protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
         release.SpoilsSnapshots ? [static state => state] : [];
 
-    public ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
-        group.As<MemoryAccount<T>>().ProposeAsync((T)command, key);
+    public abstract ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key);
 
-    protected override void OnVersionRaised(int previousVersion, CommandContext context) => State += 1000;
+    protected override void OnVersionRaised(int previousVersion, CommandContext context) => Balance += 1000;
 
-    protected override string Apply(T command, CommandContext context) =>
-        $"{State += release.Effect(command, context) + Drift}{release.Unit}";
+    protected string Book(IChange command, CommandContext context) =>
+        $"{Balance += release.Effect(command, context) + Drift}{release.Unit}";
 }
 
-internal sealed class OutboxAccount<T>(Release release)
-    : OutboxStateMachine<long, T, string>(0, AccountJson.Default), IAccount
-    where T : IChange
+[Replicated]
+internal sealed partial class OldMemoryAccount(Release release) : MemoryBalance(release)
 {
-    public long Balance => State;
+    public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
+        group.As<OldMemoryAccount>().PayInAsync(command.Amount, key);
 
+    [Command, StoredAs("deposit")]
+    public string PayIn(long amount, CommandContext context) => Book(new OldDeposit(amount), context);
+}
+
+[Replicated]
+internal sealed partial class MemoryAccount(Release release) : MemoryBalance(release)
+{
+    public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
+        command is Deposit deposit
+            ? group.As<MemoryAccount>().PayInAsync(deposit.Amount, deposit.Bonus, key)
+            : group.As<MemoryAccount>().PayOutAsync(command.Amount, key);
+
+    [Command, StoredAs("deposit")]
+    public string PayIn(long amount, CommandContext context, long bonus = 0) =>
+        Book(new Deposit(amount, bonus), context);
+
+    [Command, StoredAs("withdrawal")]
+    public string PayOut(long amount, CommandContext context) => Book(new Withdrawal(amount), context);
+}
+
+internal abstract class OutboxBalance([NotStored] Release release) : ReplicatedOutbox, IAccount
+{
+    public long Balance { get; private set; }
+
+    [NotStored]
     public long Drift { get; set; }
 
     protected override int ApplicationVersion => release.Version;
 
-    public ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
-        group.As<OutboxAccount<T>>().ProposeAsync(new OutboxCommand<T>((T)command), key);
+    public abstract ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key);
 
-    protected override void OnVersionRaised(int previousVersion, CommandContext context) => State += 1000;
+    protected override void OnVersionRaised(int previousVersion, CommandContext context) => Balance += 1000;
 
-    protected override string Apply(T command, CommandContext context) =>
-        $"{State += release.Effect(command, context) + Drift}{release.Unit}";
+    protected string Book(IChange command, CommandContext context) =>
+        $"{Balance += release.Effect(command, context) + Drift}{release.Unit}";
 }
 
-internal sealed class SqlAccount<T>(Release release, string path)
-    : SqliteStateMachine<T, string>(() => new SqliteConnection($"Data Source={path}"), AccountJson.Default), IAccount
-    where T : IChange
+[Replicated]
+internal sealed partial class OldOutboxAccount(Release release) : OutboxBalance(release)
+{
+    public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
+        group.As<OldOutboxAccount>().PayInAsync(command.Amount, key);
+
+    [Command, StoredAs("deposit")]
+    public string PayIn(long amount, CommandContext context) => Book(new OldDeposit(amount), context);
+}
+
+[Replicated]
+internal sealed partial class OutboxAccount(Release release) : OutboxBalance(release)
+{
+    public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
+        command is Deposit deposit
+            ? group.As<OutboxAccount>().PayInAsync(deposit.Amount, deposit.Bonus, key)
+            : group.As<OutboxAccount>().PayOutAsync(command.Amount, key);
+
+    [Command, StoredAs("deposit")]
+    public string PayIn(long amount, CommandContext context, long bonus = 0) =>
+        Book(new Deposit(amount, bonus), context);
+
+    [Command, StoredAs("withdrawal")]
+    public string PayOut(long amount, CommandContext context) => Book(new Withdrawal(amount), context);
+}
+
+internal abstract class SqlBalance(Release release, string path)
+    : ReplicatedDatabase(() => new SqliteConnection($"Data Source={path}")), IAccount
 {
     public long Balance => Query("SELECT balance FROM account", static row => row.GetInt64(0))[0];
 
@@ -148,16 +189,41 @@ internal sealed class SqlAccount<T>(Release release, string path)
     protected override IReadOnlyDictionary<int, string> SchemaMigrations => Enumerable.Range(1, release.Version)
         .ToDictionary(static version => version, static version => $"ALTER TABLE account ADD since{version}");
 
-    public ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
-        group.As<SqlAccount<T>>().ProposeAsync((T)command, key);
+    public abstract ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key);
 
     protected override void OnVersionRaised(int previousVersion, CommandContext context) => Add(1000);
 
-    protected override string Apply(T command, CommandContext context)
+    protected string Book(IChange command, CommandContext context)
     {
         Add(release.Effect(command, context) + Drift);
         return $"{Balance}{release.Unit}";
     }
 
     private void Add(long amount) => Execute("UPDATE account SET balance = balance + $1", amount);
+}
+
+[Replicated]
+internal sealed partial class OldSqlAccount(Release release, string path) : SqlBalance(release, path)
+{
+    public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
+        group.As<OldSqlAccount>().PayInAsync(command.Amount, key);
+
+    [Command, StoredAs("deposit")]
+    public string PayIn(long amount, CommandContext context) => Book(new OldDeposit(amount), context);
+}
+
+[Replicated]
+internal sealed partial class SqlAccount(Release release, string path) : SqlBalance(release, path)
+{
+    public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
+        command is Deposit deposit
+            ? group.As<SqlAccount>().PayInAsync(deposit.Amount, deposit.Bonus, key)
+            : group.As<SqlAccount>().PayOutAsync(command.Amount, key);
+
+    [Command, StoredAs("deposit")]
+    public string PayIn(long amount, CommandContext context, long bonus = 0) =>
+        Book(new Deposit(amount, bonus), context);
+
+    [Command, StoredAs("withdrawal")]
+    public string PayOut(long amount, CommandContext context) => Book(new Withdrawal(amount), context);
 }

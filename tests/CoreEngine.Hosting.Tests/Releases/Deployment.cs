@@ -137,11 +137,14 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
         GroupOptions options = keys is null
             ? GroupOptions.Raft()
             : GroupOptions.HotStuff(keys[(int)replica - 1], new() { AllowUnauthenticatedPeers = true });
-        IAccount machine = kind switch
+        IAccount machine = (kind, IsOld: typeof(TCommand) == typeof(OldChange)) switch
         {
-            StateKind.Memory => new MemoryAccount<TCommand>(release),
-            StateKind.Outbox => new OutboxAccount<TCommand>(release),
-            _ => new SqlAccount<TCommand>(release, DatabaseOf(replica)),
+            (StateKind.Memory, true) => new OldMemoryAccount(release),
+            (StateKind.Memory, false) => new MemoryAccount(release),
+            (StateKind.Outbox, true) => new OldOutboxAccount(release),
+            (StateKind.Outbox, false) => new OutboxAccount(release),
+            (_, true) => new OldSqlAccount(release, DatabaseOf(replica)),
+            (_, false) => new SqlAccount(release, DatabaseOf(replica)),
         };
         options = options with
         {

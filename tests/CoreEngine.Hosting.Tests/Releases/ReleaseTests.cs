@@ -117,9 +117,9 @@ public partial class ReleaseTests
     {
         await using var cluster = new HostCluster(1, static engine =>
         {
-            engine.Services.AddKeyedSingleton("account", static (services, _) => new SqlAccount<Change>(
+            engine.Services.AddKeyedSingleton("account", static (services, _) => new SqlAccount(
                 new(), Path.Combine(services.GetRequiredService<EngineOptions>().Directory, "account.db")));
-            engine.AddGroup<SqlAccount<Change>>("account");
+            engine.AddGroup<SqlAccount>("account");
         });
         await cluster.StartAllAsync();
         await UntilAsync(() => Directory.GetFiles(cluster.DirectoryOf(1), "snap-*").Length > 0);
@@ -195,6 +195,7 @@ public partial class ReleaseTests
         [
             ("{", CommandStatus.Rejected),
             ("""{"$type":"refund","Amount":1}""", CommandStatus.Rejected),
+            ("""{"$type":"deposit","Amount":2,"Colour":"red"}""", CommandStatus.Rejected),
             ("""{"$type":"deposit","Amount":2}""", CommandStatus.Applied),
         ];
         foreach ((string bytes, CommandStatus status) in commands)
@@ -206,8 +207,6 @@ public partial class ReleaseTests
             Assert.Equal(status, (CommandStatus)reply[0]);
         }
 
-        Receipt extra = await service[1].ProposeAsync("""{"$type":"deposit","Amount":2,"Colour":"red"}"""u8.ToArray());
-        Assert.Equal(RefusalCode.NotSerializable, extra.Refusal.Code);
         await service.ExpectAsync(3);
     }
 

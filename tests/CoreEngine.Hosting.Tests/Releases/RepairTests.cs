@@ -171,11 +171,12 @@ public class RepairTests
     [InlineData(0, "replica 2 has paused")]
     public async Task A_newcomer_that_cannot_apply_the_log_replaces_nobody(int version, string expected)
     {
-        Action<CoreEngineBuilder> add = Add<Change>;
+        Action<CoreEngineBuilder> add = engine => Add(engine, new MemoryAccount(new(version)));
         await using var cluster = new HostCluster(2, engine => add(engine)) { Peers = [1] };
         await cluster.StartAsync(1);
-        _ = await HostCluster.CommitAsync<Change, string>(cluster.Group<MemoryAccount<Change>>(), new Withdrawal(1));
-        (add, version, cluster.Peers, cluster.Settings["Join"]) = (Add<OldChange>, 0, null, "true");
+        _ = await HostCluster.CommitAsync(key => cluster.Group<MemoryAccount>().PayOutAsync(1, key));
+        add = static engine => Add(engine, new OldMemoryAccount(new()));
+        (cluster.Peers, cluster.Settings["Join"]) = (null, "true");
         await cluster.StartAsync(2);
 
         Engine first = cluster[1].GetRequiredService<Engine>();
@@ -186,11 +187,11 @@ public class RepairTests
         Assert.Matches(expected, change.IsCompleted ? (await change).Message : status);
         Assert.Contains(first.Members, static member => member.Replica == 1);
 
-        void Add<T>(CoreEngineBuilder engine)
-            where T : IChange
+        static void Add<T>(CoreEngineBuilder engine, T machine)
+            where T : class, IAccount
         {
-            engine.Services.AddKeyedSingleton("account", new MemoryAccount<T>(new(version)));
-            engine.AddGroup<MemoryAccount<T>>("account");
+            engine.Services.AddKeyedSingleton("account", machine);
+            engine.AddGroup<T>("account");
         }
     }
 
@@ -231,15 +232,15 @@ public class RepairTests
     {
         await using var cluster = new HostCluster(3, static engine =>
         {
-            engine.Services.AddKeyedSingleton("account", new MemoryAccount<Change>(new()));
-            engine.AddGroup<MemoryAccount<Change>>("account");
+            engine.Services.AddKeyedSingleton("account", new MemoryAccount(new()));
+            engine.AddGroup<MemoryAccount>("account");
         });
         cluster.Peers = [1, 2];
         await cluster.StartAsync(1);
         cluster.Settings["Groups:account:DigestEvery"] = secondReports ? "4096" : "0";
         await cluster.StartAsync(2);
-        cluster.Group<MemoryAccount<Change>>(1).Machine.Drift = 7;
-        _ = await HostCluster.CommitAsync<Change, string>(cluster.Group<MemoryAccount<Change>>(2), new Deposit(1));
+        cluster.Group<MemoryAccount>(1).Machine.Drift = 7;
+        _ = await HostCluster.CommitAsync(key => cluster.Group<MemoryAccount>(2).PayInAsync(1, 0, key));
         (cluster.Peers, cluster.Settings["Join"]) = (null, "true");
         await cluster.StartAsync(3);
         return (await cluster[1].GetRequiredService<Engine>().ChangeReplicasAsync([cluster.PeerOf(3)], [])).Message;

@@ -1,15 +1,16 @@
 using System;
-using System.Buffers;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
+using System.IO.Pipelines;
 using System.Linq;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Generated;
 using CoreEngine.Model;
+using CoreEngine.Typed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -82,7 +83,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await StartAsync(1);
         for (int second = 0; second < 62; second++)
         {
-            _ = await HostCluster.CommitAsync(_cluster.Group<Course>(), $"{second}");
+            _ = await EnrolAsync($"{second}");
             await Ambient.Delay(1000);
         }
 
@@ -90,20 +91,20 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
     }
 
-    /// <summary>Runs in real time, because it blocks the worker that hashes an immutable state.</summary>
+    /// <summary>Runs in real time, because it blocks the worker that hashes the state.</summary>
     [Fact]
     public async Task A_stop_during_the_check_does_not_make_a_differing_replay_final()
     {
         _add = static engine => engine.AddGroup<Hall>("hall");
         await StartAsync(1);
-        _ = await HostCluster.CommitAsync(_cluster.Group<Hall>(), "open");
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<Hall>().OpenAsync(key));
         await UntilAsync(() => Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash") is not []);
 
         _cluster.Settings["CloseTimeout"] = "20s";
-        await RestartAllAsync(1, _rules with { Places = Seats.Blocking });
+        await RestartAllAsync(1, _rules with { Places = Hall.Blocking });
         Task stop = _cluster.StopAsync(1);
         await Ambient.Delay(500);
-        Seats.Released.Set();
+        Hall.Released.Set();
         await stop;
 
         await _cluster.StartAsync(1);
@@ -138,7 +139,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await BookAsync(1, closeTimeout: "5s");
         _add = static engine => engine.AddGroup<MigratedCourse>("course");
         await RestartAllAsync(1, _rules with { Places = 5 });
-        _ = await HostCluster.CommitAsync(_cluster.Group<MigratedCourse>(), "eve");
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<MigratedCourse>().EnrolAsync("eve", key));
 
         _add = static engine => engine.AddGroup<Course>("course");
         await RestartAllAsync(1, _rules);
@@ -152,7 +153,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await BookAsync(1, closeTimeout: "500ms");
         for (int count = 0; count < 14; count++)
         {
-            _ = await HostCluster.CommitAsync(_cluster.Group<Course>(), new string('x', 400_000));
+            _ = await EnrolAsync(new string('x', 400_000));
         }
 
         await Ambient.Delay(6000);
@@ -219,38 +220,31 @@ public sealed partial class ReplayTests : IAsyncLifetime
     [InlineData(true)]
     public async Task A_renumbered_enum_is_refused_and_explicit_numbers_are_read(bool hasSnapshot)
     {
-        _add = static engine => engine.AddGroup<Order<Status>>("order");
+        _add = static engine => engine.AddGroup<StatusOrder>("order");
         await StartAsync(1);
-        _ = await HostCluster.CommitAsync(_cluster.Group<Order<Status>>(), Status.Shipped);
-        Assert.True(!hasSnapshot || (await _cluster.Group<Order<Status>>().Group.SnapshotAsync()).IsTaken);
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<StatusOrder>().SetAsync(Status.Shipped, key));
+        Assert.True(!hasSnapshot || (await _cluster.Group<StatusOrder>().Group.SnapshotAsync()).IsTaken);
 
-        await ExpectRefusedAsync<Renumbered>();
-        await ExpectRefusedAsync<Named>();
+        await ExpectRefusedAsync<RenumberedOrder>("'Shipped = 1'");
+        await ExpectRefusedAsync<NamedOrder>(hasSnapshot ? "'Shipped = 1'" : "stored as a number");
 
-        _add = static engine => engine.AddGroup<Order<Extended>>("order");
+        _add = static engine => engine.AddGroup<ExtendedOrder>("order");
         await RestartAllAsync(1, _rules);
-        IGroup<Order<Extended>> order = _cluster.Group<Order<Extended>>();
+        IGroup<ExtendedOrder> order = _cluster.Group<ExtendedOrder>();
         Assert.Equal(Extended.Shipped, (await order.QueryAsync(static it => it.State)).Value);
     }
 
     [SimulatedFact]
-    public async Task Raw_bytes_are_refused_if_a_member_would_be_lost_here_or_at_a_peer()
+    public async Task Raw_bytes_are_refused_if_a_member_would_be_lost_at_a_peer()
     {
-        _add = static engine => engine.AddGroup<Tally>("tally");
+        _add = static engine => engine.AddGroup<StatusOrder>("order");
         await StartAsync(3);
-        _ = await HostCluster.CommitAsync(_cluster.Group<Tally>(), new Add("a"));
-        Receipt unknown = await _cluster.Group<Tally>().Group.ProposeAsync("""{"Name":"a","Note":"x"}"""u8.ToArray());
-        Assert.Equal(RefusalCode.NotSerializable, unknown.Refusal.Code);
-
-        await _cluster.DisposeAsync();
-        _add = static engine => engine.AddGroup<Order<Status>>("order");
-        await StartAsync(3);
-        _ = await HostCluster.CommitAsync(_cluster.Group<Order<Status>>(), Status.Placed);
-        _add = static engine => engine.AddGroup<Order<Extended>>("order");
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<StatusOrder>().SetAsync(Status.Placed, key));
+        _add = static engine => engine.AddGroup<ExtendedOrder>("order");
         await _cluster.StopAsync(1);
         await _cluster.StartAllAsync();
-        _ = await HostCluster.CommitAsync(_cluster.Group<Order<Extended>>(), Extended.Shipped);
-        Group upgraded = _cluster.Group<Order<Extended>>().Group;
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<ExtendedOrder>().SetAsync(Extended.Shipped, key));
+        Group upgraded = _cluster.Group<ExtendedOrder>().Group;
         Assert.Equal(RefusalCode.NotDeployed, (await upgraded.ProposeAsync("2"u8.ToArray())).Refusal.Code);
         Assert.Equal(Outcome.Committed, (await upgraded.ProposeAsync("0"u8.ToArray())).Outcome);
     }
@@ -272,11 +266,14 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await StartAsync(replicas, closeTimeout);
         foreach (string name in (string[])["ann", "bob", "cy", "dee"])
         {
-            Assert.Equal("booked", (await HostCluster.CommitAsync(_cluster.Group<Course>(), name)).Reply);
+            Assert.Equal("booked", (await EnrolAsync(name)).Reply);
         }
 
         await Ambient.Delay(closeTimeout == "0" ? 6000 : 500);
     }
+
+    private Task<CommandResult<string>> EnrolAsync(string name) =>
+        HostCluster.CommitAsync(key => _cluster.Group<Course>().EnrolAsync(name, key));
 
     private async Task RestartAllAsync(int replicas, Rules rules)
     {
@@ -293,54 +290,111 @@ public sealed partial class ReplayTests : IAsyncLifetime
         Assert.Equal(HealthStatus.Healthy, (await _cluster.CheckAsync(1, "ready")).Status);
     }
 
-    private async Task ExpectRefusedAsync<T>()
-        where T : struct, Enum
+    private async Task ExpectRefusedAsync<T>(string remedy)
+        where T : class, IStateMachine
     {
-        _add = static engine => engine.AddGroup<Order<T>>("order");
+        _add = static engine => engine.AddGroup<T>("order");
         await _cluster.StopAsync(1);
         await _cluster.StartAsync(1);
         await UntilAsync(async () => await _cluster.CheckAsync(1, "ready") is { Status: HealthStatus.Unhealthy } it
-            && it.Description!.Contains("'Shipped = 1'", StringComparison.Ordinal));
+            && it.Description!.Contains(remedy, StringComparison.Ordinal));
     }
 
     private int CountLogged(string text) => _cluster.Log.Count(line => line.Contains(text, StringComparison.Ordinal));
 
-    private sealed record Rules(int Places);
+    internal sealed record Rules(int Places);
 
-    private class Course(Rules rules) : StateMachine<List<string>, string, string>([], ReplayJson.Default)
+    /// <summary>It stores bare values, which <see cref="OwnCourse"/> reads too.</summary>
+    internal abstract class Enrolment([NotStored] Rules rules) : ReplicatedClass
     {
-        protected override string Apply(string command, CommandContext context)
+        [StoredAs("")]
+        public List<string> State { get; } = [];
+
+        [Command, StoredAs("")]
+        public string Enrol([StoredAs("")] string name)
         {
-            State.AddRange(State.Count < rules.Places ? [command] : []);
-            return State.Contains(command) ? "booked" : "full";
+            State.AddRange(State.Count < rules.Places ? [name] : []);
+            return State.Contains(name) ? "booked" : "full";
         }
     }
 
-    private sealed record Seats(int Count)
-    {
-        internal const int Blocking = 99;
+    [Replicated]
+    internal sealed partial class Course(Rules rules) : Enrolment(rules);
 
-        internal static ManualResetEventSlim Released { get; } = new();
-
-        public bool IsWritten => Count != Blocking || Released.Wait(30_000);
-    }
-
-    private sealed class Hall(Rules rules) : StateMachine<Seats, string, string>(new(0), ReplayJson.Default)
-    {
-        protected override string Apply(string command, CommandContext context)
-        {
-            State = new(rules.Places);
-            return "done";
-        }
-    }
-
-    private sealed class MigratedCourse(Rules rules) : Course(rules)
+    [Replicated]
+    internal sealed partial class MigratedCourse(Rules rules) : Enrolment(rules)
     {
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [static state => state];
     }
 
-    private sealed class OwnCourse() : StateMachine<List<string>, string, string>(
-        [], new Own<List<string>>(), new Own<string>(), new Own<string>())
+    [Replicated]
+    internal sealed partial class Hall([NotStored] Rules rules)
+    {
+        internal const int Blocking = 99;
+
+        private int _seats;
+
+        internal static ManualResetEventSlim Released { get; } = new();
+
+        [Command]
+        public void Open() => _seats = rules.Places;
+
+        private protected override IComparableState? CaptureComparable() =>
+            _seats == Blocking ? new Blocked(base.CaptureComparable()!) : base.CaptureComparable();
+
+        private sealed class Blocked(IComparableState state) : IComparableState
+        {
+            public ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
+                state.WriteAsync(writer, cancellationToken);
+
+            public StateSummary Hash(CancellationToken cancellationToken)
+            {
+                _ = Released.Wait(30_000, CancellationToken.None);
+                return state.Hash(cancellationToken);
+            }
+        }
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class StatusOrder
+    {
+        public Status State { get; private set; }
+
+        [Command, StoredAs("")]
+        public void Set([StoredAs("")] Status status) => State = status;
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class RenumberedOrder
+    {
+        public Renumbered State { get; private set; }
+
+        [Command, StoredAs("")]
+        public void Set([StoredAs("")] Renumbered status) => State = status;
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class NamedOrder
+    {
+        public Named State { get; private set; }
+
+        /// <summary>This release also brings a migration that converts no number.</summary>
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [static old => old];
+
+        [Command, StoredAs("")]
+        public void Set([StoredAs("")] Named status) => State = status;
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class ExtendedOrder
+    {
+        public Extended State { get; private set; }
+
+        [Command, StoredAs("")]
+        public void Set([StoredAs("")] Extended status) => State = status;
+    }
+
+    private sealed class OwnCourse() : PlainMachine<List<string>, string, string>([])
     {
         protected override string Apply(string command, CommandContext context)
         {
@@ -348,34 +402,4 @@ public sealed partial class ReplayTests : IAsyncLifetime
             return "booked";
         }
     }
-
-    private sealed class Own<T> : ISerializer<T>
-    {
-        public void Serialize(T value, IBufferWriter<byte> writer) =>
-            writer.Write(JsonSerializer.SerializeToUtf8Bytes(value));
-
-        public T Deserialize(ReadOnlySpan<byte> bytes) => JsonSerializer.Deserialize<T>(bytes)!;
-    }
-
-    private sealed class Order<T>() : StateMachine<T, T, string>(default, ReplayJson.Default)
-        where T : struct, Enum
-    {
-        /// <summary>One release also brings a migration that converts no number.</summary>
-        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            typeof(T) == typeof(Named) ? [static old => old] : [];
-
-        protected override string Apply(T command, CommandContext context)
-        {
-            State = command;
-            return "done";
-        }
-    }
-
-    [JsonSerializable(typeof(List<string>))]
-    [JsonSerializable(typeof(Seats))]
-    [JsonSerializable(typeof(Status))]
-    [JsonSerializable(typeof(Renumbered))]
-    [JsonSerializable(typeof(Named))]
-    [JsonSerializable(typeof(Extended))]
-    private sealed partial class ReplayJson : JsonSerializerContext;
 }

@@ -12,7 +12,7 @@ using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Replicated;
 
-/// <summary>Goal: a replicated class takes over from a JSON context, and changes from release to release.</summary>
+/// <summary>Goal: a replicated class takes over plain JSON, and changes from release to release.</summary>
 public sealed partial class ReleaseTests
 {
     internal enum Size
@@ -199,7 +199,10 @@ public sealed partial class ReleaseTests
 
     internal sealed record Buy(Line Line, string? Note) : Change;
 
-    internal sealed class JsonShop() : StateMachine<Basket, Change, long>(new([]), ShopJson.Default)
+    /// <summary>It writes what a JSON context wrote: computed properties in commands, and none in the state.</summary>
+    internal sealed class JsonShop() : StateMachine<Basket, Change, long>(
+        new([]), new PlainJson<Basket>(new() { IgnoreReadOnlyProperties = true }), new PlainJson<Change>(),
+        new PlainJson<long>())
     {
         protected override long Apply(Change command, CommandContext context)
         {
@@ -208,15 +211,10 @@ public sealed partial class ReleaseTests
         }
     }
 
-    internal sealed class JsonVisits() : StateMachine<long, long, long>(0, ShopJson.Default)
+    internal sealed class JsonVisits() : PlainMachine<long, long, long>(0)
     {
         protected override long Apply(long command, CommandContext context) => State += command;
     }
-
-    [JsonSerializable(typeof(Basket))]
-    [JsonSerializable(typeof(Change))]
-    [JsonSerializable(typeof(long))]
-    internal sealed partial class ShopJson : JsonSerializerContext;
 
     [Replicated(KeepsJsonFormat = true)]
     internal sealed partial class Shop

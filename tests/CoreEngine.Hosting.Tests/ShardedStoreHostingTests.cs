@@ -84,7 +84,7 @@ public sealed class ShardedStoreHostingTests
         await using var cluster = new HostCluster(1, builder => builder.AddShardedStore(options: options));
         await cluster.StartAllAsync();
         ShardedStore store = cluster[1].GetRequiredService<ShardedStore>();
-        ISerializer<Add> json = Add.GeneratedSerializer;
+        ISerializer<Add> json = Add.Serializer;
         Assert.Null(await store.GetAsync("a", json));
         Assert.True((await store.PutAsync("a", new("x"), json)).IsCommitted);
         Assert.True((await store.RunTransactionAsync(async it =>

@@ -235,8 +235,15 @@ public sealed partial class ReplayTests : IAsyncLifetime
     }
 
     [SimulatedFact]
-    public async Task Raw_bytes_are_refused_if_a_member_would_be_lost_at_a_peer()
+    public async Task Raw_bytes_are_refused_if_a_member_would_be_lost_here_or_at_a_peer()
     {
+        _add = static engine => engine.AddGroup<Guests>("guests");
+        await StartAsync(3);
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<Guests>().GreetAsync("a", key));
+        Receipt unknown = await _cluster.Group<Guests>().Group.ProposeAsync("""{"Name":"a","Note":"x"}"""u8.ToArray());
+        Assert.Equal(RefusalCode.NotSerializable, unknown.Refusal.Code);
+
+        await _cluster.DisposeAsync();
         _add = static engine => engine.AddGroup<StatusOrder>("order");
         await StartAsync(3);
         _ = await HostCluster.CommitAsync(key => _cluster.Group<StatusOrder>().SetAsync(Status.Placed, key));
@@ -392,6 +399,13 @@ public sealed partial class ReplayTests : IAsyncLifetime
 
         [Command, StoredAs("")]
         public void Set([StoredAs("")] Extended status) => State = status;
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class Guests
+    {
+        [Command, StoredAs("")]
+        public string Greet(string name) => name;
     }
 
     private sealed class OwnCourse() : PlainMachine<List<string>, string, string>([])

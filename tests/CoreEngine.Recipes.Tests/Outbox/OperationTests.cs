@@ -6,7 +6,6 @@ using System.Collections.Generic;
 using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Model;
 using CoreEngine.Recipes.Outbox;
 using Xunit;
 using static CoreEngine.Recipes.Tests.Outbox.OutboxCluster;

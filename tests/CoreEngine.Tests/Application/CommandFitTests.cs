@@ -78,8 +78,8 @@ public sealed partial class CommandFitTests
     }
 
     [Fact]
-    public void A_reply_may_have_members_of_a_later_release() =>
-        Assert.Equal(["a"], Tags.Result.Deserialize("""{"List":["a"],"New":{"A":1}}"""u8).List);
+    public void A_reply_may_have_members_of_a_later_release() => Assert.Equal(
+        ["a"], Tags.Result.Deserialize("""{"List":["a"],"Map":null,"Set":null,"New":{"A":1}}"""u8).List);
 
     [Fact]
     public void A_signed_reply_sorts_its_hash_tables_and_no_list()

@@ -6,7 +6,6 @@ using System.IO;
 using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Config;
 using CoreEngine.Model;

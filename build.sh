@@ -39,7 +39,7 @@
 #                               machines: grows, repairs, shrinks and restores a service with every kind of state
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
 #                               runs the tests that need PostgreSQL or MariaDB, then an outbox under faults
-#   ./build.sh upgrade [COMMIT] upgrades a running cluster of each release to this build, one replica at a time
+#   ./build.sh upgrade [COMMIT] rolls a cluster from 0.6.0 to this build, and upgrades earlier ones after a full stop
 #   ./build.sh platforms [aot] [readytorun] [trimmed] [single-file] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
 #   ./build.sh rdma             runs a cluster on Soft-RoCE in a qemu guest, and cuts its links; needs Debian on x64

@@ -62,20 +62,13 @@ public static partial class CoreEngineExtensions
         if (services.All(static it => it.ServiceType != typeof(BucketMachine)))
         {
             builder.AddOwnGroup(RateLimitGroup, static () => new BucketMachine());
-            services.AddSingleton(static all => new PoolSwitch(all.GetRequiredService<Engine>(), BucketsOf(all)))
-                .AddReplicaService(static all => all.GetRequiredService<PoolSwitch>());
+            services.AddReplicaService(static all => new PoolAnswer(all.GetRequiredService<Engine>()));
         }
 
         var monitor = ServiceMonitor.Register(services, policyName, "coreengine.ratelimit.requests");
         builder.Shared.Add(new(ServiceKind.RateLimit, policyName));
         services.AddKeyedSingleton(policyName, (all, _) => all.Client()?.Limiter(policyName, options, monitor(all))
-            ?? new SharedLimiter(
-                all.GetRequiredService<Engine>(),
-                BucketsOf(all),
-                all.GetRequiredService<PoolSwitch>(),
-                policyName,
-                options,
-                monitor(all)));
+            ?? new SharedLimiter(all.GetRequiredService<Engine>(), BucketsOf(all), policyName, options, monitor(all)));
         services.AddRateLimiter().AddOptions<RateLimiterOptions>().Configure<IServiceProvider>((middleware, all) =>
         {
             var limiter = all.GetRequiredKeyedService<PartitionedRateLimiter<string>>(policyName);

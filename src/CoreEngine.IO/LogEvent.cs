@@ -48,7 +48,6 @@ internal enum LogEvent
     SignaturesInvalid = 2026,
     SegmentsTooSmall = 2027,
     ValidatorsDisagree = 2030,
-    HistoryUnnamed = 2031,
     ClockDrifts = 2032,
     OnlyCopy = 2040,
     PeerDisconnected = 2100,

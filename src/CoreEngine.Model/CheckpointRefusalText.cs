@@ -26,8 +26,7 @@ internal static class CheckpointRefusalText
             "the signatures of a quorum",
             "whether the other members have the same history",
             "verifiable proofs and snapshots",
-            "too few members signed for index {0} in time; check that a quorum is running with its keys, then retry. "
-            + "Members on 0.3.0 or older sign no outcomes"),
+            "too few members signed for index {0} in time; check that a quorum is running with its keys, then retry"),
         RefusalCode.OutcomeUnavailable => new(
             "a quorum that remembers the outcome",
             "what the command replied",

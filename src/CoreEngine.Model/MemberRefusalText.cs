@@ -74,8 +74,8 @@ internal static class MemberRefusalText
         RefusalCode.FeatureLevelTooLow => new(
             "every member's confirmation of the feature level", "whether all members could read the configuration",
             "mixed releases",
-            "the change needs feature level {1}, which replica {0} has not confirmed; start it, upgrade it or raise "
-            + "its FeatureLevel, then retry"),
+            "the change needs feature level {1}, which replica {0} has not confirmed; start or upgrade it, "
+            + "then retry"),
         RefusalCode.ZoneMissing => new(
             "the zone of every voter", "where its vote would count",
             "quorum intersection",

@@ -163,7 +163,7 @@ public sealed partial class Engine : IAsyncDisposable
         options = options with { InitialMembers = options.InitialMembers?.Order().ToArray() };
         options.Factory.Validate(_host.Options, options);
         options = options with { SkipCommands = options.SkipCommands.ToArray() };
-        OptionsCheck.Verify(machine, options, _host.Options);
+        OptionsCheck.Verify(machine, options);
         (machine as Typed.IReleasedMachine)?.VerifyRelease();
         return AlarmClock.StartWhenOpen(_host.OpenGroupAsync(name, machine, options, cancellationToken), machine);
     }

@@ -16,8 +16,6 @@ namespace CoreEngine;
 /// <summary>The settings of an engine, validated by <see cref="Engine.OpenAsync"/>.</summary>
 public sealed record EngineOptions
 {
-    private readonly int? _featureLevel;
-
     /// <summary>This replica's ID, as passed to <see cref="Engine.Format"/>.</summary>
     public required uint Replica { get; init; }
 
@@ -210,19 +208,8 @@ public sealed record EngineOptions
 
     internal bool IsLoopbackOnly => LoopbackCause != IO.Transport.LoopbackCause.None;
 
-    /// <summary>Caps the feature level that this replica offers, to postpone format upgrades. There is no cap unless
-    /// this is set. A group that is already at a higher level fails to open. A group's initial members must use the
-    /// same value.</summary>
-    /// <remarks>If this is not set, groups may also enter levels on demand, up to <see cref="FeatureLevels.Highest"/>.
-    /// </remarks>
-    public int FeatureLevel
-    {
-        get => _featureLevel ?? FeatureLevels.Newest;
-        init => _featureLevel = value;
-    }
-
-    /// <summary>The highest level that this replica accepts.</summary>
-    internal int MaxFeatureLevel => _featureLevel ?? FeatureLevels.Highest;
+    /// <summary>The highest level that this replica accepts. Tests lower it to get a group in an old format.</summary>
+    internal int FeatureLevel { get; init; } = FeatureLevels.Highest;
 
     /// <summary>The seed for randomized timeouts. The default, 0, chooses a random seed.</summary>
     public ulong Seed { get; init; }

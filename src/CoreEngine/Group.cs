@@ -204,7 +204,7 @@ public sealed partial class Group
         options ??= new SessionOptions();
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
-        return await Session.OpenAsync(_runtime, Members.Members, options, cancellationToken).ConfigureAwait(false);
+        return await Session.OpenAsync(_runtime, options, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Resumes a session after a client restart or on another replica.</summary>

@@ -88,10 +88,6 @@ internal static class OptionsCheck
         Require(options.MemoryBudgetBytes is not <= 0, nameof(options.MemoryBudgetBytes), "must be positive");
         Require(options.ScrubEvery > TimeSpan.Zero, nameof(options.ScrubEvery), "must be positive");
         VerifySegment(options.SegmentBytes);
-        Require(
-            options.FeatureLevel is >= FeatureLevels.Oldest and <= FeatureLevels.Newest,
-            nameof(options.FeatureLevel),
-            $"is {options.FeatureLevel}, must be from {FeatureLevels.Oldest} to {FeatureLevels.Newest}, or not set");
         VerifyShards(options.Shards);
         VerifyCores(options.ShardCores, options.Shards);
         VerifySecurity(options.TransportSecurity);
@@ -344,15 +340,11 @@ internal static class OptionsCheck
         }
     }
 
-    internal static void Verify(IStateMachine machine, GroupOptions options, EngineOptions engine)
+    internal static void Verify(IStateMachine machine, GroupOptions options)
     {
         const string NeedsTyped = "needs a typed state machine";
         var typed = machine as IReleasedMachine;
         Require(typed is not null || !options.Rebuild, nameof(options.Rebuild), NeedsTyped);
-        Require(
-            !options.Rebuild || engine.MaxFeatureLevel >= FeatureLevels.Releases,
-            nameof(options.Rebuild),
-            "cannot be used while EngineOptions.FeatureLevel is set");
         Require(typed is not null || options.SkipCommands.Count == 0, nameof(options.SkipCommands), NeedsTyped);
         Require(typed?.Version is not < 0, nameof(machine), "has a negative ApplicationVersion");
     }

@@ -11,10 +11,6 @@ public sealed record PeerStatus
     /// <summary>Whether this engine has a connection to it.</summary>
     public bool IsConnected { get; init; }
 
-    /// <summary>The oldest engine release that it can be running, by its last handshake. Null if it has not connected
-    /// or predates 0.4.</summary>
-    public Version? MinVersion { get; init; }
-
     /// <summary>The time since its last message in this group, or null if unknown. Idle Raft groups send nothing, and
     /// Raft followers do not talk to each other.</summary>
     public TimeSpan? SinceLastContact { get; init; }

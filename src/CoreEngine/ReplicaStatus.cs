@@ -15,7 +15,7 @@ public sealed record ReplicaStatus(uint Replica, bool IsReachable, DateTimeOffse
     public string? Zone { get; init; }
 
     /// <summary>The recent round trip, including both replicas' delay in answering, up to two seconds. Null if the peer
-    /// is unreachable, has not answered yet, or runs 0.3.0 or earlier.</summary>
+    /// is unreachable or has not answered yet.</summary>
     public TimeSpan? RoundTrip { get; init; }
 
     /// <summary>The highest rate, in bytes per second, at which the peer acknowledged the data last sent to it. It
@@ -28,7 +28,7 @@ public sealed record ReplicaStatus(uint Replica, bool IsReachable, DateTimeOffse
     public long? ReceiveRate { get; init; }
 
     /// <summary>How far the peer's wall clock is proven to be ahead of this replica's; negative if it is behind. The
-    /// true difference can be larger by a round trip. An unreachable peer keeps its last value. Zero with HotStuff, and
-    /// if the peer runs 0.4.0 or earlier.</summary>
+    /// true difference can be larger by a round trip. An unreachable peer keeps its last value. Zero with HotStuff.
+    /// </summary>
     public TimeSpan ClockSkew { get; init; }
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
@@ -238,16 +237,14 @@ public sealed class Session : IAsyncDisposable
     }
 
     internal static async ValueTask<Session> OpenAsync(
-        GroupRuntime runtime, IEnumerable<Member> members, SessionOptions options, CancellationToken cancellationToken)
+        GroupRuntime runtime, SessionOptions options, CancellationToken cancellationToken)
     {
-        // The table stores the history only if every member does so. The number omits it only for an older member.
-        bool? allKnow = runtime.KnowHistories(members.Select(static member => member.Replica));
-        ulong flags = (options.Pinned ? 1UL : 0) | (allKnow == true ? SessionNumber.OpenFlag : 0);
+        ulong flags = (options.Pinned ? 1UL : 0) | SessionNumber.OpenFlag;
         var open = EntryIdentity.OfControl(SessionControl.Open, flags, options.TimeoutMs);
         Receipt receipt = await runtime.Inbox.ProposeMemoryAsync(
             new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
         ulong index = receipt.Coordinate.Index;
-        ulong number = allKnow != false && index != 0 ? SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) : index;
+        ulong number = index == 0 ? 0 : SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch);
         return new Session(runtime, options, receipt, number, next: 1);
     }
 

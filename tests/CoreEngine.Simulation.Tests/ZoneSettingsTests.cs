@@ -185,7 +185,7 @@ public sealed class ZoneSettingsTests
         world[3].FeatureLevel = FeatureLevels.Releases;
         world.StartAll();
         world.RunFor(8 * Second);
-        Assert.Contains("a release with zones", Assert.Single(world[1].Group.Problems), StringComparison.Ordinal);
+        Assert.Contains("must be up and upgraded", Assert.Single(world[1].Group.Problems), StringComparison.Ordinal);
 
         world[3].Kill();
         world[3].FeatureLevel = FeatureLevels.Highest;

@@ -42,14 +42,4 @@ public sealed class LevelTests
         await cluster.Group(1).WaitAsync(Frontier.Applied, written + 2).Within(Cluster.Patience);
         Assert.Equal(7UL, cluster.Machine(1).Heads[written]);
     }
-
-    [SimulatedFact]
-    public async Task A_level_that_this_build_does_not_speak_is_refused_by_name()
-    {
-        await using Cluster cluster = await Cluster.OpenAsync(1);
-        EngineOptions options = cluster.OptionsOf(1) with { FeatureLevel = FeatureLevels.Newest + 1 };
-        ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(
-            async () => await Engine.OpenAsync(options));
-        Assert.Contains(nameof(EngineOptions.FeatureLevel), error.Message, StringComparison.Ordinal);
-    }
 }

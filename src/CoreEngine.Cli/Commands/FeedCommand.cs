@@ -94,7 +94,6 @@ internal static class FeedCommand
         string text = reply.String!;
         throw text.Split(' ', ':') switch
         {
-            ["ERR", "unknown", ..] => new BadInputException("this replica's version has no change feed; upgrade it"),
             [_, nameof(RefusalCode.ForeignFeedPosition) or nameof(RefusalCode.FutureFeedPosition), ..]
                 or ["NOAUTH" or "NOPERM", ..] => new BadInputException(text),
             _ => new IOException(text),

@@ -29,7 +29,7 @@ internal enum KeyValueOperation : byte
     /// </summary>
     CompareAndSet = 7,
 
-    /// <summary>key i64: adds the amount. This and all later operations need feature level 4.</summary>
+    /// <summary>key i64: adds the amount.</summary>
     IncrementBy = 16,
 
     /// <summary>(key value)...: sets all. Reply: ok.</summary>
@@ -53,7 +53,7 @@ internal enum KeyValueOperation : byte
     /// <summary>The rest of the entry is a command of the lock table, not of the store.</summary>
     Lock = 32,
 
-    /// <summary>command...: see <see cref="KeyValueTransaction"/>. Needs feature level 5.</summary>
+    /// <summary>command...: see <see cref="KeyValueTransaction"/>.</summary>
     Transaction = 33,
 
     /// <summary>This and the other reads occur only in a transaction. The rest of the part is the key.</summary>

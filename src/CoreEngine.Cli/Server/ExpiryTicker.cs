@@ -22,9 +22,7 @@ internal static class ExpiryTicker
     internal static long WallMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
     internal static ValueTask<Receipt> TickAsync(Group group, CancellationToken stop = default) =>
-        group.FeatureLevel >= FeatureLevels.KeyExpiry
-            ? group.ProposeAsync([(byte)KeyValueOperation.Tick], stop)
-            : default;
+        group.ProposeAsync([(byte)KeyValueOperation.Tick], stop);
 
     /// <summary>Advances log time before a read. If that times out, the read must not wait as long again.</summary>
     internal static async ValueTask TickForReadAsync(Group group, Outage outage)

@@ -14,6 +14,13 @@ internal sealed class FeedLines(IBufferWriter<byte> output, bool hasTransactions
 {
     private readonly Utf8JsonWriter _json = new(output);
 
+    /// <summary>Releases up to 0.6.0 log this before their first transaction. It changes nothing.</summary>
+    internal static ReadOnlySpan<byte> LevelRequest =>
+    [
+        (byte)KeyValueOperation.Expire, 0, Expiry.Bytes, (byte)(ExpiryOptions.IfAbsent | ExpiryOptions.IfPresent),
+        0, 0, 0, 0, 0, 0, 0, 0,
+    ];
+
     public void Dispose() => _json.Dispose();
 
     internal void Command(in FeedItem item)
@@ -25,7 +32,7 @@ internal sealed class FeedLines(IBufferWriter<byte> output, bool hasTransactions
 
         Begin("command", item, isResumable: true);
         long nowMs = item.Timestamp.ToUnixTimeMilliseconds();
-        if (item.Command.Span.SequenceEqual(UpgradeGate.LevelRequest))
+        if (item.Command.Span.SequenceEqual(LevelRequest))
         {
             _json.WriteString("op", NameOf(KeyValueOperation.Tick));
         }

@@ -31,9 +31,6 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
     /// invalid, as they are in 0.2.0: HotStuff has no feature level that could keep that release out.</summary>
     internal bool IsByzantine { get; init; }
 
-    /// <summary>Called when <see cref="UpgradeGate.LevelRequest"/> is applied. Must not block.</summary>
-    internal Action? LevelRequested { get; set; }
-
     /// <summary>Called when one of the <see cref="ReadMarkers"/> is applied. Must not change the state.</summary>
     internal Action<ReadOnlySpan<byte>, KeyValueStore>? MarkerApplied { get; set; }
 
@@ -94,11 +91,6 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
                 int written = KeyValueTransaction.Apply(Store, parts, spareBytes, _transactionReply);
                 replies.Reply(entry, _transactionReply.AsSpan(0, written));
                 continue;
-            }
-
-            if (entry.Command.SequenceEqual(UpgradeGate.LevelRequest))
-            {
-                LevelRequested?.Invoke();
             }
 
             int length = Store.Apply(entry.Command, reply);

@@ -18,20 +18,19 @@ internal static class LockCommands
 
     internal static GroupLockTransport TransportOf(Group group) => new(group, Prefix);
 
-    /// <summary>Proposes nothing before a session exists, and none does before all members understand locks.</summary>
+    /// <summary>Proposes nothing before a session exists.</summary>
     internal static Task ExpireSessionsAsync(ServerState server, CancellationToken stop) =>
         server.Locks.ExpireSessionsAsync(LeaseClock.Now, stop);
 
     internal static async ValueTask AnswerAsync(RespReader reader, ServerState server, RespWriter replies)
     {
         LockCommand? parsed = LockSyntax.Parse(reader, out bool isWait);
-        if ((parsed is null ? LockSyntax.Usage : await server.Upgrade.WaitAsync()) is { } problem)
+        if (parsed is not { } command)
         {
-            replies.Error(Encoding.UTF8.GetBytes(problem));
+            replies.Error(Encoding.UTF8.GetBytes(LockSyntax.Usage));
             return;
         }
 
-        LockCommand command = parsed!.Value;
         GroupLockTransport transport = server.Locks;
         LockReply reply = isWait ? await WaitAsync(transport, command) : await transport.SendAsync(command, default);
         string word = reply.Status.ToString().ToUpperInvariant();

@@ -23,7 +23,7 @@ internal sealed class PendingCommands(ServerState server, SessionParts parts, Cl
     /// <summary>A weaker read must not depend on a commit. A session's retry could pass a marker. Under HotStuff, a
     /// faulty replica could copy a marker to an earlier position.</summary>
     private bool MayMark => _connection.Level == Read.Linearizable && !_connection.HasSession
-        && !server.Machine.IsByzantine && server.Upgrade.IsOpen && !_connection.Outage.IsActive;
+        && !server.Machine.IsByzantine && !_connection.Outage.IsActive;
 
     /// <summary>Prepares for one more command.</summary>
     /// <returns>False if the batch must be settled first.</returns>

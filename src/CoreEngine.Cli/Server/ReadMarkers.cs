@@ -9,8 +9,8 @@ namespace CoreEngine.Cli.Server;
 
 /// <summary>Log entries that mark the position of a connection's reads among its writes. The replica that proposed a
 /// marker runs the reads when it applies it. Their keys and values never enter the log.</summary>
-/// <remarks>To the store of any release since 0.2.0 a marker is an EXPIRE with both NX and XX, which changes nothing
-/// and which no client can send. Its key is a nonce of the proposing process and a tag. Thread-safe.</remarks>
+/// <remarks>To the store a marker is an EXPIRE with both NX and XX, which changes nothing and which no client can
+/// send. Its key is a nonce of the proposing process and a tag. Thread-safe.</remarks>
 internal sealed class ReadMarkers
 {
     internal const int Bytes = 2 + KeyBytes + 1 + Expiry.Bytes;

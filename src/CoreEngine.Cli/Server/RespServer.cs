@@ -8,6 +8,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
 using CoreEngine.Loop;
+using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
@@ -59,6 +60,10 @@ internal sealed class RespServer : IAsyncDisposable
             () => new SessionParts(state, _loop, calls), static parts => parts.TryReset(), PartsKeptMax);
         _pauses = new PauseWatch(
             state.Engine.Host, () => _loop.Post(_ => ForEachSession(static session => session.NoticePause()), null));
+
+        // No command waits for the level. It only keeps releases that would misread the log from opening it.
+        state.Group.Runtime.Inbox.Post(
+            () => state.Group.Runtime.Driver.RequestLevel(FeatureLevels.Releases), static _ => { });
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
             _pauses.RunAsync(_stopTicking.Token),

@@ -7,7 +7,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
-using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
@@ -348,10 +347,8 @@ internal sealed class RespSession : IDisposable
         string? problem = _refusal ?? _login.Deny(entry) ?? FindProblem(entry) ?? Admit(entry!);
         return problem is not null ? new(problem)
             : entry!.Code is CommandCode.Auth or CommandCode.Hello ? _login.RefreshAsync()
-            : entry.Code == CommandCode.Exec && _transaction.IsReady
-                ? _server.Upgrade.EnableTransactionsAsync(_connection)
-            : entry.Kind == CommandKind.Write && _write.Operation >= KeyValueOperation.IncrementBy
-                && !_server.Upgrade.IsOpen && !_transaction.IsOpen ? _server.Upgrade.WaitAsync()
+            : entry.Code == CommandCode.Exec && _transaction.IsReady && _server.Machine.IsByzantine
+                ? new("EXECABORT a HotStuff server has no transactions; send the commands without MULTI")
             : default;
     }
 

@@ -46,8 +46,6 @@ internal sealed class ServerState(
 
     internal ClientSecurity Security { get; init; } = ClientSecurity.Open;
 
-    internal UpgradeGate Upgrade { get; } = new(engine.Host, group);
-
     internal ReadMarkers Markers { get; } = new((KeyValueMachine)group.Runtime.Machine);
 
     internal ServerCounters Counters { get; } = new();

@@ -19,8 +19,8 @@ internal static class GroupRebuild
         [
             .. group.Members.Members.Where(static it => it.Kind != MemberKind.Witness).Select(static it => it.Replica),
         ];
-        return GroupReleases.Of(group.Runtime) is not { CanRebuild: true }
-            ? "only a typed state machine can be rebuilt, and not while EngineOptions.FeatureLevel is set"
+        return GroupReleases.Of(group.Runtime) is null
+            ? "only a typed state machine can be rebuilt"
             : holders.Length < 2 || !holders.Contains(engine.Replica)
             ? "this replica and at least one other must be members that hold the state; otherwise restore a backup"
             : await StateCheck.BeforeRebuildAsync(group, cancellationToken).ConfigureAwait(false);

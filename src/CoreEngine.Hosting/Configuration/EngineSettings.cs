@@ -19,7 +19,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     internal EngineOptions Read(Func<EngineOptions, EngineOptions>? configure, params string[] otherKeys)
     {
         var options = new EngineOptions { Replica = 0, Directory = "", Listen = NoListen, Peers = [.. ReadPeers()] };
-        options = binder.Bind(section, options, [.. AddressKeys, .. otherKeys]);
+        options = Bind(options, otherKeys);
         options = ApplyLayout(configure?.Invoke(options) ?? options);
         binder.Require(options.Replica > 0, section, "Replica", "is required: this replica's ID, from 1");
         binder.Require(options.Directory is not "", section, "Directory", "is required: this replica's data directory");
@@ -52,7 +52,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     {
         var options = new EngineOptions { Replica = 1, Directory = "", Listen = NoListen };
         string[] skipped = HostRole.IsClient(section) ? [nameof(options.Replica)] : [];
-        options = binder.Bind(section, options, [.. AddressKeys, .. otherKeys, .. skipped]);
+        options = Bind(options, [.. otherKeys, .. skipped]);
         return configure?.Invoke(options) ?? options;
     }
 
@@ -154,6 +154,14 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
             Listen = hasListen ? options.Listen
                 : self.EndPoint as IPEndPoint ?? new(local, ((DnsEndPoint)self.EndPoint).Port),
         };
+    }
+
+    private EngineOptions Bind(EngineOptions options, string[] otherKeys)
+    {
+        const string Removed = "is no longer a setting; remove it. A group raises its level only after all its members "
+            + "support it. To be able to go back, take a backup before you upgrade";
+        binder.Require(!SettingsBinder.IsSet(section.GetSection("FeatureLevel")), section, "FeatureLevel", Removed);
+        return binder.Bind(section, options, [.. AddressKeys, .. otherKeys]);
     }
 
     /// <returns>A path that is never empty, so that the engine's validation does not repeat the mistake.</returns>

@@ -24,7 +24,7 @@ internal readonly record struct BucketRule(ulong Policy, int Limit, int Refill, 
     private const byte OwnPoolVersion = 2;
     private const long WaitMsMax = 1000 * PeriodMsMax;
 
-    /// <summary>Whether new buckets count against the policy's own capacity. 0.5.0 ignores such a command.</summary>
+    /// <summary>Whether new buckets count against the policy's own capacity. Only old entries do not.</summary>
     internal bool HasOwnPool { get; init; }
 
     internal ulong Pool => HasOwnPool ? Policy : 0;

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
-using System.Linq;
 
 namespace CoreEngine.Hosting.RateLimits;
 
@@ -18,10 +17,6 @@ internal sealed class BucketTable(int capacity = 250_000)
 
     /// <summary>The number of buckets in each pool that has any.</summary>
     private readonly ConcurrentDictionary<ulong, int> _pools = new();
-
-    internal int CommonBuckets => _pools.GetValueOrDefault(0ul);
-
-    internal bool HasOwnPools => _pools.Any(static it => it.Key != 0);
 
     internal long MemoryBytes => (long)_byTime.Count * BytesPerBucket;
 

@@ -27,7 +27,6 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 
     private readonly Engine _engine;
     private readonly IGroup<BucketMachine> _buckets;
-    private readonly PoolSwitch _pools;
     private readonly RateLimitOptions _options;
     private readonly ServiceMonitor _monitor;
     private readonly QuorumWatch _quorum;
@@ -43,12 +42,11 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     internal SharedLimiter(
         Engine engine,
         IGroup<BucketMachine> buckets,
-        PoolSwitch pools,
         string name,
         RateLimitOptions options,
         ServiceMonitor monitor)
     {
-        (_engine, _buckets, _pools, _options, _monitor) = (engine, buckets, pools, options, monitor);
+        (_engine, _buckets, _options, _monitor) = (engine, buckets, options, monitor);
         _quorum = new(engine, buckets.Group, monitor);
         _rule = RuleOf(name, options);
         using (ExecutionContext.SuppressFlow())
@@ -189,7 +187,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 
     private async Task DecideAsync(List<Request> batch)
     {
-        BucketRule rule = _rule with { HasOwnPool = _pools.IsOn() };
+        BucketRule rule = _rule with { HasOwnPool = true };
         if (await _quorum.AskIfNewAsync().ConfigureAwait(false) is not null)
         {
             _monitor.Warn("grants a local share of its limit until every replica has added it", affectsHealth: false);

@@ -9,7 +9,7 @@ namespace CoreEngine.Hosting.SignalR;
 /// <summary>Splits an envelope that is too large for one call, and joins the parts that come from one peer.</summary>
 internal sealed class EnvelopeParts
 {
-    /// <summary>An envelope up to this size stays whole, because 0.5.0 takes it so.</summary>
+    /// <summary>An envelope up to this size stays whole.</summary>
     internal const int WholeBytesMax = 760 * 1024;
     internal const int PartBytes = 256 * 1024;
 

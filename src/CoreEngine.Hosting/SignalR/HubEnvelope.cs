@@ -25,7 +25,7 @@ internal enum HubAction : byte
     Poll = 8,
     Cancel = 9,
 
-    /// <summary>Carries a part of an envelope that is too large for one call. 0.5.0 ignores it.</summary>
+    /// <summary>Carries a part of an envelope that is too large for one call.</summary>
     Part = 10,
 }
 

@@ -115,7 +115,6 @@ internal sealed class PeerOutbox(
     private Batch Append(byte[][] parts, TaskCompletionSource<bool?>? found)
     {
         Batch batch = BatchFor(parts[0].Length);
-        batch.FirstPart = parts.Length > 1 ? batch.Envelopes.Count : batch.FirstPart;
         foreach (byte[] part in parts)
         {
             batch = BatchFor(part.Length);
@@ -271,11 +270,6 @@ internal sealed class PeerOutbox(
             bool isUp = result.Status is not (CallStatus.Unreachable or CallStatus.NoHandler);
             WarnLater($"drops messages for replica {peer}: {cause}", affectsHealth: isUp);
         }
-        else if (hasAnswers && batch.FirstPart is { } part && result.Reply.Span[part] == 0)
-        {
-            const int WholeKiB = EnvelopeParts.WholeBytesMax / 1024;
-            WarnLater($"drops messages above {WholeKiB} KiB for replica {peer}, until that is upgraded");
-        }
     }
 
     /// <summary>The application's logger may throw, or wait for a message of its own that needs this outbox.</summary>
@@ -290,9 +284,6 @@ internal sealed class PeerOutbox(
 
         /// <summary>Those whose last envelope is here.</summary>
         internal int Messages;
-
-        /// <summary>The index at which a message in several parts begins.</summary>
-        internal int? FirstPart;
         internal long DialEndMs;
         internal List<(int Index, TaskCompletionSource<bool?> Found)>? Questions;
     }

@@ -311,6 +311,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         HelloRefusal.RefusedByPeer when reply.Verdict == HelloRefusal.WrongDirection =>
             $" (it is connected to another replica {state.Options.Replica}; check that replica IDs are unique)",
         HelloRefusal.RefusedByPeer => $" ({reply.Verdict})",
+        HelloRefusal.Version when Hello.IsTooOld(reply.Features) => $" (it {Hello.TooOld})",
         HelloRefusal.Shards => $" (it has {reply.Shards} shards and this replica has {state.Options.Shards}; format "
             + "all replicas with the same number)",
         HelloRefusal.SpeaksTls => " (configure TransportSecurity here as on the other replicas)",

@@ -31,7 +31,7 @@ internal enum HelloRefusal : byte
     /// <summary>The peer dialed, but this side is the link's dialer.</summary>
     WrongDirection,
 
-    /// <summary>No protocol version is known to both.</summary>
+    /// <summary>No protocol version is known to both, or the peer's release is too old.</summary>
     Version,
 
     /// <summary>The lane is unknown, or the reply names another.</summary>
@@ -148,18 +148,20 @@ internal readonly record struct Hello(
     /// <summary>Feature bit: this socket continues the established lane of the same session.</summary>
     internal const ulong Continues = 1 << 1;
 
-    /// <summary>Feature bit: the sender knows the histories of sessions and of formatted HotStuff groups.</summary>
-    internal const ulong KnowsHistories = 1 << 2;
-
-    /// <summary>Feature bit: the sender opens the documents' control group when a peer bootstraps it.</summary>
-    internal const ulong JoinsControl = 1 << 3;
+    /// <summary>Feature bits that every supported release sends. A peer of 0.6.0 tests each of them.</summary>
+    internal const ulong Required = (1 << 2) | (1 << 3);
 
     /// <summary>Feature bit: the sender reads the deadline of a Forward frame.</summary>
     internal const ulong TakesDeadlines = 1 << 4;
 
+    internal const string TooOld = "runs CoreEngine 0.5.0 or earlier, which this release does not work with. Upgrade "
+        + "every replica to 0.6.0 first, or stop all replicas and upgrade them together";
+
+    internal static bool IsTooOld(ulong features) => (features & Required) != Required;
+
     /// <summary>This side's feature bits. Only TLS connections need to move.</summary>
     internal static ulong FeaturesOf(TransportOptions options) =>
-        KnowsHistories | JoinsControl | TakesDeadlines | (options.Credentials is null ? 0 : CanMove);
+        Required | TakesDeadlines | (options.Credentials is null ? 0 : CanMove);
 
     /// <summary>Writes the whole frame.</summary>
     /// <param name="frame">At least <see cref="FrameBytes"/> bytes.</param>
@@ -270,6 +272,6 @@ internal readonly record struct Hello(
         }
 
         bool versionsMeet = VersionMin <= OwnVersionMax && VersionMax >= OwnVersionMin && VersionMin <= VersionMax;
-        return versionsMeet ? HelloRefusal.None : HelloRefusal.Version;
+        return versionsMeet && !IsTooOld(Features) ? HelloRefusal.None : HelloRefusal.Version;
     }
 }

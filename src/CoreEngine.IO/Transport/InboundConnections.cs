@@ -95,8 +95,10 @@ internal sealed class InboundConnections(TransportState state, LinkTable links)
             refusal = HelloRefusal.Stale;
         }
 
-        Acceptor.Refuse(
-            state, refusal, remote, $" (from replica {hello.Replica} of cluster {hello.Cluster}, {hello.Lane})");
+        string detail = refusal == HelloRefusal.Version && Hello.IsTooOld(hello.Features)
+            ? $" (replica {hello.Replica} {Hello.TooOld})"
+            : $" (from replica {hello.Replica} of cluster {hello.Cluster}, {hello.Lane})";
+        Acceptor.Refuse(state, refusal, remote, detail);
         return null;
     }
 

@@ -1,4 +1,3 @@
-using System;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
@@ -43,8 +42,6 @@ internal sealed record MemberChange
     /// Allows new voters that are not caught-up learners. The group may stall until they have the log.
     /// </summary>
     internal bool MayLag { get; init; }
-
-    internal bool NamesZones => GridFailures is not null || Array.Exists(Set, static row => row.Zone is not null);
 
     internal int? GridFailuresAfter(Configuration before) =>
         GridFailures == NoGrid ? null : GridFailures ?? before.GridFailures;

@@ -215,8 +215,7 @@ internal static class Bootstrap
             return ReceiveResult.Accepted;
         }
 
-        // Older builds send no digest. They never change the initial members.
-        bool isOurPlan = header.MembersDigest == 0 || header.MembersDigest == IdDigest(state.Options.InitialMembers!);
+        bool isOurPlan = header.MembersDigest == IdDigest(state.Options.InitialMembers!);
         if (body.Epoch != Configuration.FirstEpoch || !isOurPlan)
         {
             // The membership or our plan has changed. The leader's log will supply the members.

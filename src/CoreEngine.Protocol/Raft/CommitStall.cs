@@ -9,8 +9,7 @@ namespace CoreEngine.Protocol.Raft;
 /// </summary>
 /// <remarks>
 /// Followers flag their replies while any bulk bytes arrive, so a slow link is never taken for a stalled one. A leader
-/// that waits for its followers' disks stays, because a successor would wait for them too. Older builds send no flags
-/// and ignore them.
+/// that waits for its followers' disks stays, because a successor would wait for them too.
 /// </remarks>
 internal static class CommitStall
 {

@@ -3,8 +3,8 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>On a shard that leads many active groups, node heartbeats replace most of each group's own.</summary>
 /// <remarks>
 /// The leader offers this with a flag on its appends. A follower that hears the leader's node accepts by stretching its
-/// election timeout and echoing the flag; an older build ignores the flag and keeps getting every heartbeat. The events
-/// that wake a quiescent group end the arrangement too, and the stretched timeouts cover whatever they miss.
+/// election timeout and echoing the flag. The events that wake a quiescent group end the arrangement
+/// too, and the stretched timeouts cover whatever they miss.
 /// Only liveness depends on it: votes, commits, read rounds and leases never count a node heartbeat.
 /// </remarks>
 internal static class SlowHeartbeats

@@ -120,7 +120,6 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     /// <remarks>The old holder's token is cancelled only afterwards, so only fencing excludes its writes.</remarks>
     /// <exception cref="ArgumentException">The name is invalid.</exception>
     /// <exception cref="LockRefusedException">The holders could not be listed. Nothing was released.</exception>
-    /// <exception cref="NotSupportedException">The holder runs version 0.2.0, and would not notice.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<LockRefusal> ForceReleaseAsync(
         string name, long fencingToken, CancellationToken cancellationToken = default)
@@ -134,9 +133,6 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
             return refusal == LockRefusal.None ? LockRefusal.ForeignToken : refusal;
         }
 
-        _ = holder.Session.Replica ?? throw new NotSupportedException(
-            $"The holder of '{name}' runs version 0.2.0, and would not notice a forced release. Stop its process, and "
-            + $"the lock is free after its lease of {holder.LeaseDuration}.");
         var release = new LockCommand(LockOperation.Release, holder.Session, holder.Id);
         LockReply reply = await DecideAsync(release, cancellationToken).ConfigureAwait(false);
         return reply.Status == LockStatus.NoSession ? LockRefusal.None : reply.Refusal;

@@ -23,8 +23,7 @@ public sealed class LockRequest
     /// <summary>The holder's fencing token, or 0 for a waiter.</summary>
     public long FencingToken { get; }
 
-    /// <summary>The replica of its provider. It is 0 for a client, for version 0.2.0, and if the ID is above 65,535.
-    /// </summary>
+    /// <summary>The replica of its provider. It is 0 for a client, and if the ID is above 65,535.</summary>
     public uint Replica => Session.Replica ?? 0;
 
     /// <summary>The lease of its provider.</summary>

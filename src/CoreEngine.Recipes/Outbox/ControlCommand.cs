@@ -16,7 +16,7 @@ internal enum CommandKind : byte
     Retry = 4,
     Discard = 5,
 
-    /// <summary>An application's command whose limits include a key's share. 0.2.0 cannot read it.</summary>
+    /// <summary>An application's command whose limits include a key's share.</summary>
     ApplicationWithShare = 6,
 }
 

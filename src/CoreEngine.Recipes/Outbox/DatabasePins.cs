@@ -62,7 +62,7 @@ internal sealed class DatabasePins(EffectBacklog backlog)
         }
 
         (HashSet<EffectPosition> pins, int retained) = backlog.Read(static (_, it) => (it.Pins.ToHashSet(), it.Count));
-        bool isEnabled = pins.Count > 0 || (hasSeveral && backlog.AllowsPins && retained > 0);
+        bool isEnabled = pins.Count > 0 || (hasSeveral && retained > 0);
         HashSet<string> databases = [];
         foreach (var item in _located.ToArray().OrderByDescending(it => (it.Value.Count, pins.Contains(it.Key))))
         {

@@ -66,12 +66,6 @@ internal sealed class DeliveryLoop(
                     break;
                 }
 
-                // A typed state machine learns this from its log.
-                if (backlog is { AllowsPins: false, ConfiguredLimits: null } && _databases.HasSeveral)
-                {
-                    backlog.AllowsPins = await log.AllowsPinsAsync().ConfigureAwait(false);
-                }
-
                 StartRecording(recording.Token);
                 _woken = _woken.IsCompleted ? _wake.WaitAsync(CancellationToken.None) : _woken;
                 await _woken.WaitAsync(Idle(drains), Ambient.Time, running.Token)

@@ -43,9 +43,6 @@ public sealed class EffectBacklog
     /// <summary>Not replicated: the limits of this replica's typed state machine. Null for a raw one.</summary>
     internal OutboxLimits? ConfiguredLimits { get; set; }
 
-    /// <summary>Not replicated: whether every member is known to read <see cref="DeliveryHistory.Pins"/>.</summary>
-    internal bool AllowsPins { get; set; }
-
     /// <summary>The limits to report by. A raw state machine has no headroom, and none until it emits.</summary>
     internal OutboxLimits? Limits =>
         ConfiguredLimits ?? (_latestLimits is { } raw ? raw with { HeadroomEffects = 1, HeadroomBytes = 1 } : null);

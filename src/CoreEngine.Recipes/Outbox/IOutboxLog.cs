@@ -1,4 +1,3 @@
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -9,9 +8,6 @@ namespace CoreEngine.Recipes.Outbox;
 internal interface IOutboxLog
 {
     EffectSource Source { get; }
-
-    /// <summary>Whether every member is known to read <see cref="DeliveryHistory.Pins"/>.</summary>
-    Task<bool> AllowsPinsAsync();
 
     /// <summary>Proposes a command once. If it commits, this replica has applied it.</summary>
     Task<OutboxResult> ProposeAsync(ControlCommand command, CancellationToken cancellationToken);
@@ -26,9 +22,6 @@ internal sealed class GroupLog(ClusterId cluster, Group group) : IOutboxLog
     private volatile bool _hasKeys;
 
     public EffectSource Source { get; } = new(cluster, group.Number);
-
-    public async Task<bool> AllowsPinsAsync() =>
-        (await group.GetPeersAsync().ConfigureAwait(false)).All(static peer => peer.MinVersion is not null);
 
     public async Task<OutboxResult> ProposeAsync(ControlCommand command, CancellationToken cancellationToken) =>
         (await CommitAsync(command, cancellationToken).ConfigureAwait(false)).Result;

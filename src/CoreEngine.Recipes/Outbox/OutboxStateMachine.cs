@@ -130,7 +130,6 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <inheritdoc/>
     protected sealed override TReply Apply(OutboxCommand<TCommand> command, CommandContext context)
     {
-        Backlog.AllowsPins = RulesLevel >= 2;
         _isReplySkipped.Value = command.Control is not null;
         if (command.Control is { } control)
         {

@@ -73,7 +73,7 @@ internal interface IReplicaPort
 
     UInt128 NewId();
 
-    /// <summary>Null if the peer is known to be unreachable, or too old for <see cref="CallKind.ReadCopy"/>.</summary>
+    /// <summary>Null if the peer is known to be unreachable, or has not answered yet.</summary>
     TimeSpan? RoundTripTo(uint replica);
 
     /// <summary>The stamp from which a data group has garbage; the maximum unless this replica leads it.</summary>

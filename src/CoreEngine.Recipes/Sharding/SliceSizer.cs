@@ -37,7 +37,7 @@ internal sealed class SliceSizer(StoreRouter router, PendingMove move, int initi
         return (int)_bytes;
     }
 
-    /// <returns>Null if the source does not answer, or if all its replicas run 0.2.0, which cannot count.</returns>
+    /// <returns>Null if the source does not answer.</returns>
     private async Task<long?> CountAsync(KeyRange range, CancellationToken cancellationToken)
     {
         for (long keys = 0; ;)

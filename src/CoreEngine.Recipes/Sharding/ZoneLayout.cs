@@ -14,7 +14,7 @@ internal sealed class ZoneLayout(IReadOnlyDictionary<uint, string> zones)
         new(GroupOutcome.Applied, System.Text.Encoding.UTF8.GetBytes(zone ?? ""));
 
     /// <summary>Groups store zones only some time after they have formed, so this asks the running replicas for those
-    /// that are missing. An earlier release refuses, and has none. A cluster without zones sends nothing.</summary>
+    /// that are missing. A cluster without zones sends nothing.</summary>
     internal static async Task<ZoneLayout> LearnAsync(IReplicaPort port, uint[] running, CancellationToken token)
     {
         Dictionary<uint, string> known = new(port.Zones);

@@ -34,7 +34,7 @@ internal enum StoreOperation : byte
     Pin = 7,
 
     /// <summary>Query: at most Limit keys of Range at Timestamp. With Checks, it reads their keys instead, as far as
-    /// they fit in a page. 0.2.0 ignores the Checks, so Range is then the first key.</summary>
+    /// they fit in a page. Range is then the first key.</summary>
     Read = 8,
 
     /// <summary>Query: the decision of an ID.</summary>
@@ -47,7 +47,7 @@ internal enum StoreOperation : byte
     /// </summary>
     Validate = 11,
 
-    /// <summary>Query: the position of a ticket's claims in the queue. 0.2.0 answers Malformed.</summary>
+    /// <summary>Query: the position of a ticket's claims in the queue.</summary>
     FindTurn = 12,
 }
 

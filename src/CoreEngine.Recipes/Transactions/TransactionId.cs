@@ -24,7 +24,7 @@ public readonly record struct TransactionId
     internal RequestId Value { get; }
 
     /// <summary>The history of the store's map; 0 if it was not known yet, or if 0.2.0 began it. The text then has
-    /// the format of 0.2.0, so that IDs can pass between replicas during an upgrade.</summary>
+    /// the format of 0.2.0.</summary>
     internal ulong History { get; }
 
     private ulong Checksum => default(StableHash).Add(Value).Value ^ History;

@@ -9,7 +9,7 @@ namespace CoreEngine.Recipes.Transactions;
 
 /// <summary>One caller's places in the <see cref="WaitQueue"/> of each group, over all its attempts.</summary>
 /// <remarks>A caller waits only for older tickets, and never while it holds locks, so there is no deadlock. A group
-/// that does not answer, or has no queue, holds nobody back.</remarks>
+/// that does not answer holds nobody back.</remarks>
 internal sealed class Turn(StoreClient client, ulong began)
 {
     /// <summary>How many attempts a caller loses, or locks it meets, before it starts a queue. Under light contention,

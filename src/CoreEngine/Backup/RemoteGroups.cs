@@ -13,8 +13,7 @@ namespace CoreEngine.Backup;
 
 /// <summary>Asks the peers for the groups, documents and owners that a backup of this replica would lack.</summary>
 /// <remarks>A request lists the caller's IDs, and the reply some names that are not among them. The control group's ID
-/// marks a request that lists documents too, which 0.5.0 does not. A peer that is down or runs an older release does
-/// not answer, and does not prevent the backup.</remarks>
+/// is always listed, or a peer of 0.6.0 omits documents. A peer that is down does not prevent the backup.</remarks>
 internal static class RemoteGroups
 {
     private const string Service = "coreengine.backup";
@@ -87,18 +86,15 @@ internal static class RemoteGroups
                 .Where(static it => it.Runtime.Configuration.Epoch != 0)
                 .Select(it => (it.Number, host.Owners.Of(it.Name)?.Name ?? it.Name)),
         ];
-        if (known.Contains(ControlGroup.Id))
-        {
-            UnopenedGroup[] closed = await host.ListClosedAsync(cancellationToken).ConfigureAwait(false);
+        UnopenedGroup[] closed = await host.ListClosedAsync(cancellationToken).ConfigureAwait(false);
 
-            // The caller may have such a document open, but cannot have fetched its last changes.
-            DocumentMarkers onlyCopies = host.Loop.Service<DocumentTurns>().OnlyCopies;
-            known.ExceptWith(closed.Select(static it => it.Id).Where(onlyCopies.Contains));
-            stored.AddRange(
-                closed.Select(it => (it.Id, documents.NameOf(it.Id) is null ? it.Label : Optional + it.Name)));
-            stored.AddRange(documents.All.Where(static it => it.OwnsLog).Select(static it => it.Identity).Select(
-                static it => (it.Id, DocumentPartitions.IsPartition(it.Id, it.Name) ? it.Name : Optional + it.Name)));
-        }
+        // The caller may have such a document open, but cannot have fetched its last changes.
+        DocumentMarkers onlyCopies = host.Loop.Service<DocumentTurns>().OnlyCopies;
+        known.ExceptWith(closed.Select(static it => it.Id).Where(onlyCopies.Contains));
+        stored.AddRange(
+            closed.Select(it => (it.Id, documents.NameOf(it.Id) is null ? it.Label : Optional + it.Name)));
+        stored.AddRange(documents.All.Where(static it => it.OwnsLog).Select(static it => it.Identity).Select(
+            static it => (it.Id, DocumentPartitions.IsPartition(it.Id, it.Name) ? it.Name : Optional + it.Name)));
 
         IEnumerable<string> names = stored.ExceptBy(known, static it => it.Id).Select(static it => it.Name).Distinct();
         return Encoding.UTF8.GetBytes(string.Join('\0', names.OrderBy(static it => it[0] == Optional).Take(NamesMax)));

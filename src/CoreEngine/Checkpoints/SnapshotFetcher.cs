@@ -37,8 +37,8 @@ internal sealed class SnapshotFetcher(
     private uint _source;
     private bool _isQuerying;
 
-    /// <summary>The rate at which the source delivers. Null for one of 0.3.0, which has no window or probe.</summary>
-    private PeerPath? _path;
+    /// <summary>The rate at which the source delivers.</summary>
+    private PeerPath _path = new(0);
 
     /// <summary>Rises with each chunk and each restart, so that only a probe sent since shows a loss.</summary>
     private ulong _probe;
@@ -124,7 +124,7 @@ internal sealed class SnapshotFetcher(
 
         if (header.From == _source && type == MessageType.SnapshotOffer && _isQuerying)
         {
-            _path = header.ChunkWindow == 0 ? null : new PeerPath(_source);
+            _path = new PeerPath(_source);
             return ReceiveOffer(body);
         }
 
@@ -147,10 +147,9 @@ internal sealed class SnapshotFetcher(
         }
 
         // The window counts chunks, because a compressed one takes its full size in memory.
-        _path?.RecordRoundTrip(_shard.Paths.RoundTripNs(_source));
-        _path?.Delivered(SnapshotFormat.ChunkBytesMax, _shard.Now);
-        (_probe, _owesAcknowledgement) = (_probe + 1, true);
-        _needsRestart = _path is null && download.Requested == 0;
+        _path.RecordRoundTrip(_shard.Paths.RoundTripNs(_source));
+        _path.Delivered(SnapshotFormat.ChunkBytesMax, _shard.Now);
+        (_probe, _owesAcknowledgement, _needsRestart) = (_probe + 1, true, false);
         AwaitSource();
         return ReceiveResult.Accepted;
     }
@@ -275,11 +274,11 @@ internal sealed class SnapshotFetcher(
         const int ChunkBytes = SnapshotFormat.ChunkBytesMax;
         bool isOverdue = _shard.Now >= _timeoutAtNs;
         int window = 0;
-        if (_needsRestart || (isOverdue && _path is null))
+        if (_needsRestart)
         {
             _probe++;
         }
-        else if (_path is not null && (isOverdue || _owesAcknowledgement))
+        else if (isOverdue || _owesAcknowledgement)
         {
             long bytes = _path.TransferWindow(ChunkAddress.Window * ChunkBytes, ChunkAddress.WindowMax * ChunkBytes);
             window = (int)(bytes / ChunkBytes);

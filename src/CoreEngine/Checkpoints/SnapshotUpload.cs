@@ -8,7 +8,7 @@ using CoreEngine.Protocol;
 namespace CoreEngine.Checkpoints;
 
 /// <summary>Serves one member's requests for a certified snapshot, within the configured byte rate.</summary>
-/// <remarks>A request without a window asks for eight chunks from its offset, which is all that 0.3.0 knows. One with a
+/// <remarks>A request without a window starts the transfer again, with eight chunks from its offset. One with a
 /// window acknowledges the chunks before its offset, and sends none again. One with a probe number is answered, behind
 /// the chunks, with that number and the bare address of the next chunk.</remarks>
 internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox, uint replica)

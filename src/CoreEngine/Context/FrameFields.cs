@@ -37,7 +37,7 @@ internal static class FrameFields
         /// <summary>A HotStuff status, request for blocks or reply to one.</summary>
         internal ulong LogIndex => frame.Sequence;
 
-        /// <summary>A HotStuff status: <c>Unix milliseconds &lt;&lt; 8 | flags</c>; 0.2.0 sends 0.</summary>
+        /// <summary>A HotStuff status: <c>Unix milliseconds &lt;&lt; 8 | flags</c>.</summary>
         internal ulong ClockAndFlags => frame.Term;
 
         /// <summary>A reply with HotStuff blocks. Other frames have their delivery mark as their sequence.</summary>

@@ -13,8 +13,7 @@ namespace CoreEngine.Histories;
 internal sealed class DocumentHistory(uint id, string name, Task<Document>? started, DocumentOpening? opening)
     : IHistory
 {
-    internal const string NoSpare =
-        "A peer keeps no spare copy if it runs 0.5.0 or older, or lacks memory, disk space or custom types";
+    internal const string NoSpare = "A peer keeps no spare copy if it lacks memory, disk space or custom types";
 
     internal DocumentHistory(DocumentOpening opening)
         : this(opening.Identity.Id, opening.Identity.Name, opening.Started, opening)

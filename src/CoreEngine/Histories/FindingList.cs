@@ -132,7 +132,9 @@ internal sealed class FindingList(
             new(true, host.CertificateProblem),
             .. Added(),
             new(true, zones.Problem),
-            .. down.Select(static it => new Finding(true, $"replica {it.Replica} is unreachable since {it.Since:u}")),
+            .. down.Select(it => new Finding(true, host.Loop.Peers.IsTooOld(it.Replica)
+                ? $"replica {it.Replica} {IO.Transport.Hello.TooOld}"
+                : $"replica {it.Replica} is unreachable since {it.Since:u}")),
             new(true, down.Length > 0 && tolerance >= 0 ? $"fault tolerance: {tolerance}" : null),
         ];
         return new(findings, standing, peers, tolerance, zones);

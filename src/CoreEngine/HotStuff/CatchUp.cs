@@ -114,7 +114,7 @@ internal sealed class CatchUp(
 
         _path.RecordRoundTrip(shard.Paths.RoundTripNs(peer.Replica));
         _path.Delivered(records.Length, shard.Now);
-        _receivedBytes = peer.ReadsReports ? _receivedBytes + (ulong)records.Length : _credit.Bytes;
+        _receivedBytes += (ulong)records.Length;
         (_replyDueNs, _blockDueNs) = (shard.Now, Last > before ? long.Min(shard.Now, _turnEndNs) : _blockDueNs);
         Continue(peer);
         return reason;
@@ -160,7 +160,7 @@ internal sealed class CatchUp(
             _replyDueNs = shard.Now;
         }
 
-        if (!isOver && bytes > _credit.Bytes && (source.ReadsReports || !IsReplyDue))
+        if (!isOver && bytes > _credit.Bytes)
         {
             Span<byte> body = stackalloc byte[SyncCredit.Size];
             (_credit = _credit with { Bytes = bytes }).Write(body);

@@ -139,10 +139,8 @@ internal sealed class ChangeReadiness
             return _driver.Consensus.StateOf(key.Key) < needed ? new(RefusalCode.KeyNotLoaded, key.Replica) : default;
         }
 
-        // A replica of 0.2.0 reports no clock and answers no query, so its keys cannot be checked.
         PeerReport? peer = _driver.Links.Find(key.Replica);
         KeyState state = peer is null || peer.ValidUntilNs <= _loop.Shard.Now ? KeyState.Unknown
-            : peer.ClockOffsetNs is null ? KeyState.Usable
             : _keys.GetValueOrDefault((key.Replica, key.Key));
         return state switch
         {

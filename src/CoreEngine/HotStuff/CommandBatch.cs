@@ -14,7 +14,7 @@ internal ref struct CommandBatch
 {
     internal const int CommandBytesMax = 256 * 1024;
 
-    /// <summary>Set in the number by an origin that knows of no committed batch and of no older member.</summary>
+    /// <summary>Set in the number by an origin that knows of no committed batch.</summary>
     internal const ulong NewHistoryFlag = 1UL << 62;
 
     private const int CommandHeaderBytes = 4;

@@ -63,14 +63,8 @@ internal sealed class Consensus : IHotStuffHost
         || (Core.Leader == _shard.Replica && _shard.LogWait.SinceNs is > 0 and long sinceNs
             && _shard.Now - sinceNs >= _shard.CommitStallNs);
 
-    public void Send(uint to, MessageType type, ReadOnlySpan<byte> body)
-    {
-        // A replica of 0.3.0 would count a query as malformed, and throttle its sender.
-        if (type != MessageType.HotStuffReadQuery || _links.Find(to) is { AnswersReads: true })
-        {
-            _ = _links.Send(to, type, 0, body, Ring.Epoch);
-        }
-    }
+    public void Send(uint to, MessageType type, ReadOnlySpan<byte> body) =>
+        _ = _links.Send(to, type, 0, body, Ring.Epoch);
 
     public long RoundNs(uint leader) => _pace.RoundNs(leader);
 

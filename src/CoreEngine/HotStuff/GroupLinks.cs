@@ -22,9 +22,10 @@ internal sealed class GroupLinks(
     private const int FlagBits = 8;
     private const ulong NotVotingFlag = 1;
     private const ulong FullFlag = 2;
-    private const ulong ReadsReportsFlag = 4;
-    private const ulong AnswersReadsFlag = 8;
     private const long NsPerMs = 1_000_000;
+
+    /// <summary>A peer of 0.6.0 sends delivery reports and read queries only to replicas that set these.</summary>
+    private const ulong CapabilityFlags = 4 | 8;
 
     internal List<PeerReport> Peers { get; } = [];
 
@@ -38,9 +39,6 @@ internal sealed class GroupLinks(
 
     /// <summary>A quorum of voting members has reported within an election timeout.</summary>
     internal bool HasQuorum { get; private set; }
-
-    /// <summary>A quorum of those members answers read queries.</summary>
-    internal bool HasReadQuorum { get; private set; }
 
     /// <summary>Whether a replica votes: this one, or a peer that has said so within an election timeout.</summary>
     internal bool IsUpAndVoting(uint replica) => replica == shard.Replica ? isVoting()
@@ -158,7 +156,7 @@ internal sealed class GroupLinks(
     }
 
     /// <summary>Reads a status: the last index in the header, and <c>u64 trimmed</c> as the body, followed by a
-    /// delivery report once this replica has said that it reads them.</summary>
+    /// delivery report once the peer has heard from this replica.</summary>
     internal DropReason ReadStatus(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (body.Length == sizeof(ulong) + PeerDelivery.ReportBytes)
@@ -167,17 +165,15 @@ internal sealed class GroupLinks(
         }
         else if (body.Length != sizeof(ulong))
         {
-            return body.IsEmpty && peer.ReadsReports ? DropReason.None : DropReason.Malformed;
+            return body.IsEmpty ? DropReason.None : DropReason.Malformed;
         }
 
         (peer.LastIndex, peer.Trimmed) = (header.LogIndex, BinaryPrimitives.ReadUInt64LittleEndian(body));
         peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
         peer.IsVoting = (header.ClockAndFlags & NotVotingFlag) == 0;
-        peer.ReadsReports = (header.ClockAndFlags & ReadsReportsFlag) != 0;
-        peer.AnswersReads = (header.ClockAndFlags & AnswersReadsFlag) != 0;
         peer.IsFull = (header.ClockAndFlags & FullFlag) != 0;
         long wallMs = long.Min((long)(header.ClockAndFlags >> FlagBits), long.MaxValue / NsPerMs);
-        peer.ClockOffsetNs = wallMs == 0 ? null : (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
+        peer.ClockOffsetNs = (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
         if (!HasQuorum)
         {
             CountQuorum();
@@ -205,13 +201,12 @@ internal sealed class GroupLinks(
         if (replica != shard.Replica && peers.IsLinked(replica))
         {
             Span<byte> body = stackalloc byte[sizeof(ulong) + PeerDelivery.ReportBytes];
-            PeerDelivery? delivery = Find(replica) is { ReadsReports: true } peer ? peer.Delivery : null;
+            PeerDelivery? delivery = Find(replica)?.Delivery;
             delivery?.WriteReport(body[sizeof(ulong)..], Pace);
             body = delivery is null ? body[..sizeof(ulong)] : body;
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
             ulong wallMs = (ulong)long.Max(shard.WallNs / NsPerMs, 1);
-            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0)
-                | ReadsReportsFlag | AnswersReadsFlag;
+            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0) | CapabilityFlags;
             _ = Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
         }
     }
@@ -239,17 +234,13 @@ internal sealed class GroupLinks(
     private void CountQuorum()
     {
         KeyRing ring = ledger.State.Ring;
-        (int voting, int answering) = (0, 0);
+        int voting = 0;
         for (int i = 0; i < ring.Count; i++)
         {
-            if (IsUpAndVoting(ring[i].Replica))
-            {
-                voting++;
-                answering += Find(ring[i].Replica) is { AnswersReads: false } ? 0 : 1;
-            }
+            voting += IsUpAndVoting(ring[i].Replica) ? 1 : 0;
         }
 
-        (HasQuorum, HasReadQuorum) = (voting >= ring.Quorum, answering >= ring.Quorum);
+        HasQuorum = voting >= ring.Quorum;
         QuorumContactNs = HasQuorum ? shard.Now : QuorumContactNs;
     }
 }
@@ -264,12 +255,6 @@ internal sealed class PeerReport(ShardContext shard, uint replica)
 
     internal PeerDelivery Delivery { get; } = new(shard, replica);
 
-    /// <summary>It accepts a status with a delivery report. A replica of 0.3.0 does not.</summary>
-    internal bool ReadsReports { get; set; }
-
-    /// <summary>It knows read queries. A replica of 0.3.0 does not.</summary>
-    internal bool AnswersReads { get; set; }
-
     internal ulong LastIndex { get; set; }
 
     /// <summary>An earlier sample of <see cref="LastIndex"/>, which a healthy replica has reached by now.</summary>
@@ -279,13 +264,13 @@ internal sealed class PeerReport(ShardContext shard, uint replica)
 
     internal long ValidUntilNs { get; set; }
 
-    /// <summary>It says that it votes in the epoch that it has reached. A replica of 0.2.0 always does.</summary>
+    /// <summary>It says that it votes in the epoch that it has reached.</summary>
     internal bool IsVoting { get; set; }
 
-    /// <summary>It says that its log has only the reserve left. A replica of 0.2.0 never does.</summary>
+    /// <summary>It says that its log has only the reserve left.</summary>
     internal bool IsFull { get; set; }
 
-    /// <summary>How far its clock is ahead of this one, less the message's delay. Null if it does not say.</summary>
+    /// <summary>How far its clock is ahead of this one, less the message's delay. Null until it reports.</summary>
     internal long? ClockOffsetNs { get; set; }
 
     internal bool IsMismatchLogged { get; set; }

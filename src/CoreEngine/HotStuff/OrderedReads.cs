@@ -26,7 +26,7 @@ internal sealed class OrderedReads(ShardContext shard, GroupContext group, HotSt
     /// <summary>A read's certificate needs a commit of this epoch. If the group may be unable to commit, a read must
     /// try to, because readiness probes rely on that.</summary>
     private bool MayQuery =>
-        driver.Links.HasReadQuorum && driver.CanCommit && driver.RemainingFaults >= 0 && Core.Height > 0;
+        driver.Links.HasQuorum && driver.CanCommit && driver.RemainingFaults >= 0 && Core.Height > 0;
 
     /// <summary>An answer was lost, or names a block that only further work will commit or replace.</summary>
     private bool IsOverdue => shard.Now - _waiting.Peek().SinceNs

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Runtime.InteropServices;
-using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -92,7 +91,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         OwnBatch batch = _free.TryPop(out OwnBatch? free) ? free : new OwnBatch();
         (batch.Number, batch.Deadline, batch.CreatedNs) = (++LastCreated, group.Proposals.HeadDeadline, loop.Shard.Now);
         batch.Body.Clear();
-        ulong flag = _isGroupNew && !loop.Peers.HasOlderPeer ? CommandBatch.NewHistoryFlag : 0;
+        ulong flag = _isGroupNew ? CommandBatch.NewHistoryFlag : 0;
         CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number | flag, approval);
         Func<ReadOnlySpan<byte>, bool>? validator = group.Options.Byzantine!.ValidateCommand;
         var reader = new ProposalReader(proposals);
@@ -148,14 +147,6 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <summary>If the batch is one of these, hands its proposals to the applier.</summary>
     internal void Committed(BatchRange range, ReadOnlySpan<byte> body, ulong index, ulong term)
     {
-        if (_isGroupNew && HistoryTerms.IdOf(term) == 0 && loop.Peers.HasOlderPeer)
-        {
-            group.Context.Report(
-                LogEvent.HistoryUnnamed,
-                "the group stays in history 0, because a peer runs an older engine, so it may accept the sessions and "
-                + "tokens of an earlier format. If there was one, upgrade all replicas and create the group again");
-        }
-
         _isGroupNew = false;
         if (range.Origin == loop.Shard.Replica && range.Sequence == _withdrawal?.Sequence)
         {

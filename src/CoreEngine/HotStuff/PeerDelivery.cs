@@ -28,7 +28,7 @@ internal sealed class PeerDelivery(ShardContext shard, uint replica)
     private (ulong Count, long SinceNs) _arrivals;
     private (ulong Count, long SinceNs) _reportedArrivals;
 
-    /// <summary>The peer sends reports. A replica of 0.3.0 does not, so anything sent to it may be lost.</summary>
+    /// <summary>The peer has sent a report. Until then, anything sent to it may be lost.</summary>
     internal bool IsTracked { get; private set; }
 
     /// <summary>The mark of the last frame sent.</summary>

@@ -14,7 +14,7 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Finds the commands that too few validators accept, and withdraws them so that later ones commit.</summary>
 /// <remarks>A rejection has the batch's sequence in its header, and <c>u64 epoch</c> and a byte for each command as its
-/// body. Its term field is 0, so that 0.2.0 drops it as stale.</remarks>
+/// body.</remarks>
 internal sealed class RejectedCommands(
     ShardContext shard, GroupRuntime group, GroupLinks links, OwnBatches batches, Consensus consensus)
 {
@@ -61,7 +61,7 @@ internal sealed class RejectedCommands(
         return DropReason.None;
     }
 
-    /// <summary>An overdue batch is withdrawn too, because 0.2.0 and faulty members reject in silence.</summary>
+    /// <summary>An overdue batch is withdrawn too, because faulty members reject in silence.</summary>
     internal void WithdrawIfBlocked()
     {
         if (batches.Withdrawable.IsEmpty || !links.HasQuorum)

@@ -28,14 +28,14 @@ internal sealed class SyncServer(ShardContext shard, GroupRuntime group, GroupLi
             return last == 0 ? DropReason.NonMember : DropReason.Stale;
         }
 
-        if (first == 0 || SyncCredit.Read(body) is not { } credit)
+        if (first == 0 || body.Length != SyncCredit.Size)
         {
             return DropReason.Malformed;
         }
 
         SyncStream stream = peer.Served;
-        bool isNew = credit.Stream == 0 || credit.Stream != stream.Credit.Stream;
-        bool replaces = credit.Stream == 0 && stream.HasCredit;
+        var credit = SyncCredit.Read(body);
+        bool isNew = credit.Stream != stream.Credit.Stream;
         if (isNew)
         {
             (stream.Next, stream.SentBytes, stream.IsLoading) = (first, 0, false);
@@ -43,7 +43,7 @@ internal sealed class SyncServer(ShardContext shard, GroupRuntime group, GroupLi
 
         stream.Credit = isNew || credit.Bytes > stream.Credit.Bytes ? credit : stream.Credit;
         Deadline = long.Min(Deadline, stream.NextServiceNs);
-        return replaces ? DropReason.OverBudget : DropReason.None;
+        return DropReason.None;
     }
 
     internal void Step()
@@ -113,8 +113,7 @@ internal sealed class SyncServer(ShardContext shard, GroupRuntime group, GroupLi
     }
 }
 
-/// <summary>The body of a sync request: <c>u64 stream | u64 last | u64 bytes</c>. A replica of 0.3.0 sends none and
-/// ignores it, so that each of its requests is worth one reply.</summary>
+/// <summary>The body of a sync request: <c>u64 stream | u64 last | u64 bytes</c>.</summary>
 /// <param name="Stream">A new value starts a stream at the index in the request's header.</param>
 /// <param name="Last">The last index wanted.</param>
 /// <param name="Bytes">Replies follow each other until the stream has had this many bytes.</param>
@@ -122,15 +121,10 @@ internal readonly record struct SyncCredit(ulong Stream, ulong Last, ulong Bytes
 {
     internal const int Size = 3 * sizeof(ulong);
 
-    internal static SyncCredit? Read(ReadOnlySpan<byte> body) => body.Length switch
-    {
-        0 => new SyncCredit(0, ulong.MaxValue, 1),
-        Size => new SyncCredit(
-            BinaryPrimitives.ReadUInt64LittleEndian(body),
-            BinaryPrimitives.ReadUInt64LittleEndian(body[8..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(body[16..])),
-        _ => null,
-    };
+    internal static SyncCredit Read(ReadOnlySpan<byte> body) => new(
+        BinaryPrimitives.ReadUInt64LittleEndian(body),
+        BinaryPrimitives.ReadUInt64LittleEndian(body[8..]),
+        BinaryPrimitives.ReadUInt64LittleEndian(body[16..]));
 
     internal void Write(Span<byte> body)
     {

@@ -46,7 +46,7 @@ internal sealed class KeyTableWatch(ShardContext shard, GroupContext group, Appl
                 + "GroupOptions.MaxIdempotencyKeys"
             : keys!.Scale >= KeyCapacity.ScaleMax ? "spread the commands over several groups"
             : group.Options.KeyScale is null
-            ? "let it grow, for which every member must be online, upgraded and have space in its memory budget, or "
+            ? "let it grow, for which every member must be online and have space in its memory budget, or "
                 + "set GroupOptions.MaxIdempotencyKeys"
             : "raise GroupOptions.MaxIdempotencyKeys on every replica, which takes effect once all members are online "
                 + "and support the feature level for it";

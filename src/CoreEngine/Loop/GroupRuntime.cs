@@ -64,12 +64,6 @@ internal sealed class GroupRuntime : IGroupControl
         Inbox = new GroupInbox(loop, this);
     }
 
-    /// <summary>Any thread: whether the members, or before bootstrap the peers, all know sessions' histories. Null if
-    /// that depends on one that has not connected yet.</summary>
-    internal bool? KnowHistories(IEnumerable<uint> members) =>
-        (members.ToArray() is [_, ..] known ? known : _loop.Shard.Options.Peers.Select(static peer => peer.Replica))
-        .Except([_loop.Shard.Replica]).Aggregate((bool?)true, (all, peer) => all & _loop.Peers.KnowsHistories(peer));
-
     internal EngineLoop Loop => _loop;
 
     internal GroupContext Context { get; }
@@ -317,7 +311,6 @@ internal sealed class GroupRuntime : IGroupControl
         {
             Replica = replica,
             IsConnected = _loop.Peers.IsLinked(replica),
-            MinVersion = _loop.Peers.KnowsHistories(replica) == true ? new(0, 4) : null,
             SinceLastContact = contactNs == 0 ? null : TimeSpan.FromTicks((_loop.Shard.Now - contactNs) / 100),
             MatchIndex = match,
             Lag = match > Suffix.LastIndex ? 0 : Suffix.LastIndex - match,

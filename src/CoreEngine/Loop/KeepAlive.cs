@@ -3,7 +3,7 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Loop;
 
-/// <summary>Names the fields of a ping or its echo. To older builds the frame is a call credit of zero.</summary>
+/// <summary>Names the fields of a ping or its echo. The frame is a call credit of zero.</summary>
 internal readonly record struct KeepAlive(FrameHeader Frame)
 {
     private const ushort PingFlag = 1;

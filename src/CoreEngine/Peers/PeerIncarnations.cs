@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
-using System.Linq;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
@@ -69,18 +68,14 @@ internal sealed class PeerIncarnations
     /// <summary>Any thread: a replica that knows this one under another incarnation, or 0.</summary>
     internal uint KnownBy { get; set; }
 
-    /// <summary>Any thread: a peer last came without <see cref="Hello.KnowsHistories"/>.</summary>
-    internal bool HasOlderPeer => _features.Values.Any(static it => (it & Hello.KnowsHistories) == 0);
-
     /// <summary>The peers are other processes, so one that has not connected yet may run any release.</summary>
     internal bool AreRemote { get; set; }
 
-    internal bool? KnowsHistories(uint replica) => Has(replica, Hello.KnowsHistories);
+    /// <summary>Any thread: the replica's last handshake was refused because of its release.</summary>
+    internal bool IsTooOld(uint replica) => _features.TryGetValue(replica, out ulong bits) && Hello.IsTooOld(bits);
 
-    /// <summary>Whether a peer is known to have <see cref="Hello.JoinsControl"/>.</summary>
-    internal bool JoinsControl(uint replica) => Has(replica, Hello.JoinsControl) == true;
-
-    internal bool TakesDeadlines(uint replica) => Has(replica, Hello.TakesDeadlines) == true;
+    internal bool TakesDeadlines(uint replica) =>
+        _features.TryGetValue(replica, out ulong bits) ? (bits & Hello.TakesDeadlines) != 0 : !AreRemote;
 
     internal void RecordFeatures(uint replica, ulong features) => _features[replica] = features;
 
@@ -260,7 +255,4 @@ internal sealed class PeerIncarnations
         _acceptsAll = true;
         _silenced.Clear();
     }
-
-    private bool? Has(uint replica, ulong feature) =>
-        _features.TryGetValue(replica, out ulong features) ? (features & feature) != 0 : AreRemote ? null : true;
 }

@@ -3,8 +3,7 @@ namespace CoreEngine.Proposals;
 /// <summary>What a follower knows about the Forward frames that it sent before its link to the leader broke.</summary>
 /// <remarks>
 /// On the new connection it first sends a fence: an empty frame with the next number. The leader answers with the
-/// number of the last frame that it received, and from then on drops all that precede the fence. A leader of an older
-/// release does not answer.
+/// number of the last frame that it received, and from then on drops all that precede the fence.
 /// </remarks>
 internal sealed class ForwardFence
 {

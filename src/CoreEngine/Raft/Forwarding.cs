@@ -305,15 +305,12 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return ReceiveResult.Malformed;
         }
 
-        // Older builds do not say which frame they refuse. It could be one from before a restart, so the most that
-        // such a reply justifies is Unknown.
-        bool namesFrame = header.Sequence != 0;
-        if (namesFrame && header.BootId != group.Context.BootId)
+        if (header.BootId != group.Context.BootId)
         {
             return ReceiveResult.Stale;
         }
 
-        if (namesFrame && body.Length == ReplyHeaderBytes)
+        if (body.Length == ReplyHeaderBytes)
         {
             bool isAwaited = group.Proposals.Fence?.TryAnswer(header.Sequence, header.Term, refusal.First) == true;
             return isAwaited ? ReceiveResult.Accepted : ReceiveResult.Stale;
@@ -323,9 +320,9 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             ulong correlation = BinaryPrimitives.ReadUInt64LittleEndian(body);
             if (group.Slots.Find(correlation) is { Stage: ProposalStage.Forwarded } source
-                && (!namesFrame || source.Details.ForwardedIn == header.Sequence))
+                && source.Details.ForwardedIn == header.Sequence)
             {
-                group.Proposals.Decide(source, namesFrame ? Receipts.Refused(refusal) : Receipts.Unknown(), default);
+                group.Proposals.Decide(source, Receipts.Refused(refusal), default);
             }
         }
 

@@ -83,7 +83,7 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
             ? $"{refusal.Statement}. If this is a store's range, spread it with ShardedStore.MoveAsync"
             : refusal.Code != RefusalCode.None ? refusal.Statement
             : now.Level < FeatureLevels.Zones
-            ? "every member must be up, on a release with zones, without FeatureLevel"
+            ? "every member must be up and upgraded"
             : now.IsJoint ? "a membership change is in joint consensus. Finish it"
             : "the leader has another setting, or too few members are in sync. Start all with the same GridFailures";
     }

@@ -138,12 +138,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
                 (RefusalCode)body[32],
                 BinaryPrimitives.ReadUInt64LittleEndian(body[16..]),
                 BinaryPrimitives.ReadUInt64LittleEndian(body[24..])));
-
-        // A leader of an older release takes zones for a malformed request.
-        bool isOlder = result.Refusal == new Refusal(RefusalCode.MemberInvalid)
-            && waiting.Change.NamesZones && Array.TrueForAll(waiting.Change.Set, ConfigurationCheck.IsValid);
-        var tooLow = new Refusal(RefusalCode.FeatureLevelTooLow, header.From, FeatureLevels.Zones);
-        RecordResult(waiting, isOlder ? result with { Refusal = tooLow } : result);
+        RecordResult(waiting, result);
     }
 
     private ChangeResult Serve(uint sender, ReadOnlySpan<byte> body)

@@ -408,7 +408,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             loop.Fail(group, new EngineFault(
                 $"replica {header.From} leads group '{group.Name}' at a feature level above "
-                + $"{loop.Shard.Options.MaxFeatureLevel}, the newest that this replica supports: install the newer "
+                + $"{loop.Shard.Options.FeatureLevel}, the newest that this replica supports: install the newer "
                 + "build here, nothing is lost",
                 null));
         }

@@ -67,9 +67,10 @@ internal sealed class RaftFactory : IProtocolFactory
         {
             Group = options.Group,
             Replica = loop.Shard.Replica,
-            Level = loop.Shard.Options.MaxFeatureLevel,
+            Level = loop.Shard.Options.FeatureLevel,
             First = recovered.First ?? Configuration.None,
-            InitialMembers = InitialMembersOf(recovered, descriptor, loop.Shard.Options.FeatureLevel),
+            InitialMembers = InitialMembersOf(
+                recovered, descriptor, int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest)),
             Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
                 ? point.Backup | 1
                 : recovered.Backup,

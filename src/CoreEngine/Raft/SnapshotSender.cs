@@ -21,7 +21,7 @@ internal sealed class SnapshotSender
     /// <summary>Probes without progress after which the member counts as gone.</summary>
     private const int RetriesMax = 16;
 
-    /// <summary>The window before the path is measured, and for a member of 0.3.0, which queues less.</summary>
+    /// <summary>The window before the path is measured.</summary>
     private const long WindowBytesMin = 8 * SnapshotFormat.ChunkBytesMax;
 
     /// <summary>A turn that comes this late does not lower the rate.</summary>
@@ -54,9 +54,6 @@ internal sealed class SnapshotSender
     private long _most;
     private long _mostSinceNs;
     private long _paidUntilNs;
-
-    /// <summary>A probe was sent, and nothing has moved since.</summary>
-    private bool _isProbing;
     private bool _isHeld;
 
     internal SnapshotSender(ShardContext shard, GroupContext group, uint replica, SnapshotFile file)
@@ -116,11 +113,9 @@ internal sealed class SnapshotSender
             return;
         }
 
-        // A member of 0.3.0 echoes no mark. Its reply without progress is taken for the answer to the probe.
-        bool hasMark = header.Sequence is > 0 and <= long.MaxValue;
         long received = (long)ulong.Clamp(header.ReceivedBytes, (ulong)body.Next, (ulong)_identity.FileBytes);
-        long marked = hasMark ? (long)header.Sequence - _markShift : 0;
-        bool isLost = hasMark ? marked > received && marked <= _next : _isProbing && received <= _received;
+        long marked = long.CreateSaturating(header.Sequence) - _markShift;
+        bool isLost = marked > received && marked <= _next;
         if (isLost || _reached == 0)
         {
             _markShift += long.Max(_next - received, 0);
@@ -135,14 +130,14 @@ internal sealed class SnapshotSender
             Moved();
         }
 
-        _windowBytes = _path.TransferWindow(WindowBytesMin, hasMark ? SnapshotReceiver.WindowBytes : WindowBytesMin);
+        _windowBytes = _path.TransferWindow(WindowBytesMin, SnapshotReceiver.WindowBytes);
     }
 
     internal void Close() => _source.Close();
 
     private void Moved()
     {
-        (_isProbing, _probeAtNs) = (false, _shard.Now + _retryNs + _path.RoundTripNs);
+        _probeAtNs = _shard.Now + _retryNs + _path.RoundTripNs;
         _mostSinceNs = _received > _most ? _shard.Now : _mostSinceNs;
         _most = long.Max(_most, _received);
     }
@@ -156,7 +151,7 @@ internal sealed class SnapshotSender
             return false;
         }
 
-        (_isProbing, _probeAtNs) = (true, _shard.Now + _retryNs);
+        _probeAtNs = _shard.Now + _retryNs;
         return true;
     }
 

@@ -23,7 +23,7 @@ namespace CoreEngine.Raft;
 /// </remarks>
 internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
 {
-    /// <summary>In a notice's header: see <see cref="DigestPoint.Copies"/>. Older builds ignore it.</summary>
+    /// <summary>In a notice's header: see <see cref="DigestPoint.Copies"/>.</summary>
     private const ushort CopyFlag = 1;
 
     private readonly ulong _every = (ulong)group.Options.DigestEvery;

@@ -67,8 +67,7 @@ internal sealed record ChangePlan(
 
 /// <param name="Members">The cluster's members, as the coordinator knows them.</param>
 /// <param name="Running">The replicas that count towards quorums, with the coordinator first.</param>
-/// <param name="Handover">Comes with <see cref="ChangeStage.Add"/>, because an older engine would take an unknown stage
-/// for a removal.</param>
+/// <param name="Handover">Comes with <see cref="ChangeStage.Add"/>.</param>
 internal sealed record ChangeRequest(
     ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running, HandoverRequest? Handover = null)
 {
@@ -100,8 +99,8 @@ internal sealed record ChangeRequest(
     /// <summary>The documents that the newcomer has received, so that those opened for it can close.</summary>
     public uint[]? Healed { get; init; }
 
-    /// <summary>Every running member knows <see cref="IGroupOwner.HealsInPlace"/>, which 0.4.0 does not.</summary>
-    public bool HealsInPlace { get; init; }
+    /// <summary>A peer of 0.6.0 uses <see cref="IGroupOwner.HealsInPlace"/> only if this is set.</summary>
+    public bool HealsInPlace { get; init; } = true;
 
     /// <summary>Whether a member runs with the directory that a configuration lists.</summary>
     internal bool Runs(Configuration members, uint replica) => Running.Contains(replica)
@@ -118,10 +117,10 @@ internal sealed record HandoverRequest(uint[] From, uint[] Documents);
 /// that were recovered.</param>
 /// <param name="Joins">Check: the groups on subsets that newcomers are to join.</param>
 /// <param name="Dropped">Check: what is stored, but no longer added by the application.</param>
-/// <param name="Typed">Survey: the typed groups. Null from an older engine.</param>
-/// <param name="Documents">Survey: those that are open or opening. Null from an older engine.</param>
+/// <param name="Typed">Survey: the typed groups.</param>
+/// <param name="Documents">Survey: those that are open or opening.</param>
 /// <param name="Closed">Check: what a retiring replica stores, but does not run. Force: the same of the groups without
-/// a quorum. Null from an older engine.</param>
+/// a quorum.</param>
 internal sealed record ChangeReply(
     string? Obstacle,
     uint[] Groups,
@@ -134,7 +133,7 @@ internal sealed record ChangeReply(
     /// <summary>Survey: the replica's monotonic clock.</summary>
     public long NowNs { get; init; }
 
-    /// <summary>Survey: the replica's directory; 0 from 0.4.0 or older.</summary>
+    /// <summary>Survey: the replica's directory.</summary>
     public ulong Incarnation { get; init; }
 
     /// <summary>Survey: the <see cref="Documents"/> that are open and have not stopped.</summary>

@@ -310,8 +310,7 @@ internal sealed class ChangeRun(
         return replicas.Zip(results)
             .Where(call => call.Second.Status is CallStatus.NoHandler or CallStatus.HandlerFailed
                 && Counts(call.First))
-            .Select(static call => $"replica {call.First} cannot take part ({call.Second.Error}). If it runs an older "
-                + "release, upgrade or stop it")
+            .Select(static call => $"replica {call.First} cannot take part ({call.Second.Error}). Repair or stop it")
             .FirstOrDefault();
     }
 
@@ -471,14 +470,13 @@ internal sealed class ChangeRun(
             Incarnations = _surveys.Where(static it => it.Value.Incarnation != 0)
                 .ToDictionary(static it => it.Key, static it => it.Value.Incarnation),
             Holders = stage != ChangeStage.Add ? null
-                : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
+                : members.SelectMany(static it => it.Served ?? []).CountBy(id => id).ToDictionary(),
             Slow = _slow,
             HasBegun = HasBegun,
             IsResuming = IsResuming,
             WaitsFor = WaitsFor,
             Healed = Healed,
             Omitted = [.. _omitted.Keys],
-            HealsInPlace = members.All(static it => it.Incarnation != 0),
             SurveyedNs = stage == ChangeStage.Remove && DocumentSteps.RequestOf(host, plan, []) is not null
                 ? _surveys.ToDictionary(static it => it.Key, static it => it.Value.NowNs)
                 : null,

@@ -453,7 +453,7 @@ internal sealed class GroupSteps(
     /// they may hold another history.</summary>
     private bool HealsInPlace(Group group)
     {
-        if (!request.HealsInPlace || host.Owners.Of(group.Name) is not { } owner
+        if (host.Owners.Of(group.Name) is not { } owner
             || !owner.HasFixedMembers(group.Name) || !owner.HealsInPlace(group.Name))
         {
             return false;

@@ -21,10 +21,9 @@ internal sealed class ServingCheck(ChangePlan plan, Dictionary<uint, ChangeReply
     /// <inheritdoc cref="ChangeRun.FindLastServingAsync"/>
     internal uint FindLastServing(uint group)
     {
-        // A voter that is only catching up will serve, and an older engine does not say.
+        // A voter that is only catching up will serve.
         TypedGroup[] kept = [.. _groups[group].Where(it => !plan.Retires(it.Replica))];
-        ChangeReply[] answers = [.. surveys.Where(it => !plan.Retires(it.Key)).Select(static it => it.Value)];
-        return answers is [] || answers.Any(static it => it.Typed is null) || kept.Any(static it => it.IsServing)
+        return surveys.Keys.All(plan.Retires) || kept.Any(static it => it.IsServing)
             ? 0
             : _groups[group].FirstOrDefault(last => last.IsServing
                 && kept.All(it => it.IsPaused || it.DeclaredVersion < last.ActiveVersion))?.Replica ?? 0;
@@ -41,9 +40,7 @@ internal sealed class ServingCheck(ChangePlan plan, Dictionary<uint, ChangeReply
 
     private string? FindUnserved(IGrouping<uint, TypedGroup> copies)
     {
-        // An older engine does not say whether it serves.
-        bool mayBeServed = copies.Any(it => Joins(it) || (it.IsServing && !plan.Retires(it.Replica)))
-            || surveys.Any(it => it.Value.Typed is null && !plan.Retires(it.Key));
+        bool mayBeServed = copies.Any(it => Joins(it) || (it.IsServing && !plan.Retires(it.Replica)));
         return !mayBeServed && copies.FirstOrDefault(static it => it.IsServing) is { } last
             ? $"no voter that stays serves group '{last.Name}'. See their status, and deploy the release of replica "
                 + $"{last.Replica} there or rebuild them first"

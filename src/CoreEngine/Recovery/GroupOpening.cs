@@ -83,7 +83,7 @@ internal static class GroupOpening
             ForgetUnusedMembers(loop, recovered, wanted, request.Options);
             RestorePoint.Verify(recovered, wanted, request.Options);
             Check(recovered, wanted, request.Options, membership.IsCurrent);
-            CheckLevel(recovered, wanted, loop.Shard.Options.MaxFeatureLevel);
+            CheckLevel(recovered, wanted, loop.Shard.Options.FeatureLevel);
             if (request.Options.InitialMembers is not null && recovered.IsUntouched)
             {
                 CheckReachable(loop, wanted);

@@ -53,11 +53,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
         _applier.Stages = _applier.Stages.With(this);
         machine.Rules = machine.Rules with { SignsSnapshots = group.Options.Protocol.CertifiesSnapshots };
-        if (IsDisabled)
-        {
-            Gate.Open();
-        }
-
         if (group.Options.Replaces is { } faulted)
         {
             _ = Rebuild(faulted.Frontiers.Committed);
@@ -73,10 +68,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     /// <summary>Any thread: the replica has just started, and a higher version may follow at once.</summary>
     internal bool MayRaiseVersion => !Gate.IsOpen && _negotiation.Version > _machine.Rules.Version;
 
-    /// <summary>False for a Raft group that this replica's feature level keeps out of strict mode.</summary>
-    public bool Screens => !IsDisabled || !_group.Options.Protocol.HasFeatureLevels;
-
-    internal bool CanRebuild => _group.EngineOptions.MaxFeatureLevel >= FeatureLevels.Releases;
+    public bool Screens => true;
 
     /// <summary>Any thread.</summary>
     internal int DeclaredVersion => _version;
@@ -85,7 +77,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     internal int ActiveVersion => _ledger.Version;
 
     /// <summary>Any thread.</summary>
-    internal bool IsServing => (_negotiation.IsCaughtUp || IsDisabled) && _group.Pause is null;
+    internal bool IsServing => _negotiation.IsCaughtUp && _group.Pause is null;
 
     /// <summary>Any thread: a state is compared before it is copied. With HotStuff, a quorum signs it instead.
     /// </summary>
@@ -102,9 +94,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     /// <inheritdoc cref="RebuildRequests.Open"/>
     internal Dictionary<uint, ulong> Rebuilds => _rebuilds.Open;
-
-    /// <summary>The operator keeps the group readable by older builds.</summary>
-    private bool IsDisabled => _group.EngineOptions.MaxFeatureLevel < FeatureLevels.Releases && !_ledger.IsStrict;
 
     /// <summary>Any thread. Null unless the state machine is typed.</summary>
     internal static GroupReleases? Of(GroupRuntime runtime) => runtime.Stages.Find<GroupReleases>();
@@ -252,7 +241,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     public bool BeforeProposals()
     {
         _outbox.BeginTurn(mayAppend: !(_group.Shard.IsLogFull && _runtime.IsLeader));
-        if (_group.IsClosing || IsDisabled)
+        if (_group.IsClosing)
         {
             return false;
         }

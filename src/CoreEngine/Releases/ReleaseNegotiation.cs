@@ -103,7 +103,7 @@ internal sealed class ReleaseNegotiation(
             return;
         }
 
-        // A member that is down or runs 0.2.0 must not keep the calls waiting. All members of a new group are online.
+        // A member that is down must not keep the calls waiting. All members of a new group are online.
         long graceNs = hasData || ledger.Members.Count >= Members.Length
             ? _shard.LeaderlessTimeoutNs
             : long.Max(_shard.LeaderlessTimeoutNs, _shard.ProposalTimeoutNs / 4);
@@ -136,7 +136,7 @@ internal sealed class ReleaseNegotiation(
         byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
         int version = int.Min(machine.Version, group.Options.MaxApplicationVersion ?? int.MaxValue);
         Release release = new(group.BootId, version, Release.Tag(Digest.Of(build).First), shape);
-        return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.MaxFeatureLevel < FeatureLevels.Secrets
+        return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.FeatureLevel < FeatureLevels.Secrets
             ? release
             : release.WithSecrets();
     }
@@ -255,8 +255,8 @@ internal sealed class ReleaseNegotiation(
         {
             group.Report(
                 LogEvent.ReleaseChanged,
-                "a member is down, runs an older engine or has EngineOptions.FeatureLevel set. Until all have been "
-                + "online without that, generated IDs can be predicted"
+                "a member is down or runs an older engine. Until all have been online with this one, generated IDs "
+                + "can be predicted"
                 + (ledger.IsStrict ? "" : ", commands are applied as in 0.2.0 and the application version stays 0"));
         }
     }

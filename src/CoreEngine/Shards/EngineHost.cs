@@ -75,7 +75,7 @@ internal sealed class EngineHost : IEngineHost
             shard.Loop.Services.Add(new ExclusionNotices(shard.Loop, Standing));
         }
 
-        Loop.Services.Add(new ControlInvitations(this, Documents));
+        Loop.Services.Add(new ControlInvitations(Documents));
         _stopped = EndAsync();
         if (options.Layout is { } layout)
         {

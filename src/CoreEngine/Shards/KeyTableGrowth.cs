@@ -11,7 +11,7 @@ namespace CoreEngine.Shards;
 
 /// <summary>Doubles a Raft group's default key capacity when it is half used and every member has the memory.</summary>
 /// <remarks>It only chooses the scale that this replica writes into its proposals. The log decides the capacity, so
-/// all replicas accept the same keys. A member that is down, or too old to reply, prevents growth.</remarks>
+/// all replicas accept the same keys. A member that is down prevents growth.</remarks>
 internal sealed class KeyTableGrowth(EngineHost host, PeerCalls calls)
 {
     private const string Service = "coreengine.key-memory";

@@ -163,7 +163,7 @@ internal sealed class StateSnapshots<TState>
             text = [];
             Warn?.Invoke(
                 "this snapshot restores copies of shared arrays and JSON nodes, and defaults for null fields, as in "
-                + "0.2.0. Upgrade and start all members, without EngineOptions.FeatureLevel");
+                + "0.2.0. Upgrade and start all members");
         }
 
         return new View(this, bytes.Finish(), text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);

@@ -67,14 +67,12 @@ internal sealed class ServerDeployment : IDeployment
 
     public Task EndAsync(int id, Ending ending) => Servers[id].KillAsync();
 
-    /// <summary>The probe that the manual recommends. A server of 0.4.0 has no standing.</summary>
+    /// <summary>The probe that the manual recommends.</summary>
     public async Task<Health> CheckAsync(int id)
     {
         JsonNode status = await StatusAsync(id);
         string problems = (string)status["problems"]!;
-
-        // Older releases report only their standing, or nothing.
-        if ((bool?)status["ready"] == false || (string?)status["standing"] is not ("member" or null)
+        if ((bool?)status["ready"] == false || (string?)status["standing"] != "member"
             || !(await CallAsync(id, "GET", "probe")).IsDone || !(await CallAsync(id, "C.GET", "probe")).IsDone)
         {
             return new(HealthStatus.Unhealthy, $"{problems}; {status["explanation"]}");

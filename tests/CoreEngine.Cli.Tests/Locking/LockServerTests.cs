@@ -56,16 +56,6 @@ public sealed class LockServerTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public async Task CE_LOCK_is_refused_while_a_member_may_run_the_previous_release()
-    {
-        await using ServedReplica replica = await ServedReplica.StartAsync(featureLevel: 3);
-        using RespWire wire = replica.Connect();
-
-        Assert.StartsWith("-UPGRADING", Call(wire, "OPEN 7 1000"), StringComparison.Ordinal);
-    }
-
-    [Fact]
     public async Task A_snapshot_carries_the_locks_and_is_unchanged_without_them()
     {
         var machine = new KeyValueMachine(new KeyValueStoreOptions());

@@ -23,7 +23,6 @@ public sealed class ClientProtocolTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
-        await TransactionTests.EnableAsync(wire);
         string replies = await ExchangeAsync(
             replica,
             "HELLO 3\nGET a\nMGET a\nSET a 1 XX\nCONFIG GET databases\nC.HGETALL h\nC.SMEMBERS s\nC.KEYS\n"
@@ -148,7 +147,6 @@ public sealed class ClientProtocolTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
-        await TransactionTests.EnableAsync(wire);
         string path = Path.Combine(Environment.GetEnvironmentVariable(ClientsVariable)!, script);
         ChildResult result = await ChildProcess.RunAsync([program, path, $"{replica.Endpoint.Port}"]);
         Assert.True(result.ExitCode == 0, result.Errors);

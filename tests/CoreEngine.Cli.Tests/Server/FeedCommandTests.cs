@@ -21,7 +21,6 @@ public sealed class FeedCommandTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
-        await TransactionTests.EnableAsync(wire);
         Run(wire, """
             SET a 1 NX > +OK | SET a 2 XX > +OK | INCR a > :3 | DECRBY a 5 > :-2 | APPEND a x > :3 | CAS a p q > :0
             MSET b 1 c 2 > +OK | MSETNX d 3 > :1 | DEL b c > :2 | SET a 1 PXAT 9000000000000 > +OK
@@ -57,7 +56,7 @@ public sealed class FeedCommandTests
             {"op":"unknown","base64":"YwE="}
             """.Split('\n'),
             text.Split('\n').Select(static line => "{" + line[line.IndexOf("\"op\"", StringComparison.Ordinal)..])
-                .Where(static line => line is not ("""{"op":"tick"}""" or """{"op":"multi","commands":[]}""")));
+                .Where(static line => line != """{"op":"tick"}"""));
     }
 
     [Fact]

@@ -29,7 +29,6 @@ public sealed class PausedServerTests
         await cluster.StartAsync();
         ServerProcess server = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(60), default);
         using RespWire single = new(server.Client), stream = new(server.Client), idle = new(server.Client);
-        await TransactionTests.EnableAsync(single);
         await UntilAsync(() => stream.Call("C.INCR", "c").StartsWith(':'));
         await Task.Delay(Pause);
         idle.SendBytes("SET k 0\r\nSET k 1\r\n"u8);

@@ -80,10 +80,11 @@ internal sealed class ServedReplica : IAsyncDisposable
             Security = security ?? ClientSecurity.Open,
         };
 
+        var server = RespServer.Start(new IPEndPoint(listen ?? IPAddress.Loopback, 0), state, isPortable);
+
         // The second entry raises the feature level.
         await UntilAsync(() => group.Frontiers.Applied >= (featureLevel is null ? 2UL : 1));
-        var endpoint = new IPEndPoint(listen ?? IPAddress.Loopback, 0);
-        return new ServedReplica(directory, engine, state, RespServer.Start(endpoint, state, isPortable));
+        return new ServedReplica(directory, engine, state, server);
     }
 
     internal RespWire Connect() => new(Endpoint);

@@ -24,7 +24,6 @@ public sealed class SharedThreadTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync(isPortable: isPortable);
         using RespWire first = replica.Connect();
-        await TransactionTests.EnableAsync(first);
         await Task.WhenAll(Enumerable.Range(1, 6).Select(client => OnThreadAsync(() =>
         {
             var prng = new Prng((ulong)client);

@@ -44,14 +44,13 @@ public sealed class StringCommandTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public async Task BelowFeatureLevel4_OnlyEntriesThatTheReleaseKnowsAreProposed()
+    public async Task AGroupThatCannotRaiseItsLevel_ServesEveryCommand()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync(featureLevel: FeatureLevels.Newest);
         using RespWire wire = replica.Connect();
         Run(wire, """
-            SETNX a 1 > :1 | DECR a > -UPGRADING | MSET a 2 > -UPGRADING | SET a 2 EX 1 > -UPGRADING
-            EXPIRE a 0 > -UPGRADING | PERSIST a > -UPGRADING | MGET a > [1] | TTL a > :-1 | UNLINK a > :1
+            SETNX a 1 > :1 | DECR a > :0 | MSET a 2 > +OK | SET a 2 EX 100 > +OK | PERSIST a > :1
+            MULTI > +OK | INCR a > +QUEUED | EXEC > [:3] | EXPIRE a 0 > :1 | GET a > nil
             """);
     }
 

@@ -24,8 +24,6 @@ public sealed class TransactionTests
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
         Run(wire, "MULTI > +OK | INCR a > +QUEUED | DISCARD > +OK | GET a > nil | SET text x > +OK");
-        Assert.Equal(FeatureLevels.KeyExpiry, replica.State.Group.FeatureLevel);
-        await EnableAsync(wire);
         Assert.Equal(FeatureLevels.Releases, replica.State.Group.FeatureLevel);
 
         // A level takes effect when its entry is appended. This write waits until that entry is applied.
@@ -63,7 +61,6 @@ public sealed class TransactionTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync(heapBytes: 52 << 20);
         using RespWire wire = replica.Connect();
-        await EnableAsync(wire);
         string half = new('v', 33_000);
         string large = new('v', 300_000);
         Run(wire, $"SET half {half} > +OK | SET a {large} > +OK | SET b {large} > +OK | SET c {large} > +OK");
@@ -88,7 +85,6 @@ public sealed class TransactionTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
-        await EnableAsync(wire);
         Run(wire, $"SET large {new string('v', 20_000)} > +OK");
         _ = wire.Call("SESSION", "OPEN");
         Assert.Equal("[:1 :2]", Execute(wire, "INCR n|INCR n"));
@@ -107,7 +103,6 @@ public sealed class TransactionTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
-        await EnableAsync(wire);
         string reads = string.Join('|', Enumerable.Repeat("GET a", 30));
         _ = wire.Call("SESSION", "OPEN");
         Assert.Matches(@"^\[", Execute(wire, reads));
@@ -118,7 +113,7 @@ public sealed class TransactionTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task AFollower_EnablesTransactions_OnlyWhileEveryMemberIsSeen()
+    public async Task AFollower_CommitsATransaction_WhileAMemberIsDown()
     {
         using var scratch = new ScratchDirectory(AppContext.BaseDirectory);
         using ServerCluster cluster = DemoCluster.Format(scratch.Path);
@@ -126,42 +121,14 @@ public sealed class TransactionTests
         ServerProcess first = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(60), default);
         await first.KillAsync();
 
-        // The next leader has never had a reply from the first.
         ServerProcess leader = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(60), default);
         using var wire = new RespWire(cluster.Replicas.Single(replica => replica != first && replica != leader).Client);
-        await UntilAsync(() => Execute(wire, "INCR n").StartsWith("-UPGRADING", StringComparison.Ordinal));
+        await UntilAsync(() => wire.Call("SET", "n", "0") == "+OK");
+        Assert.Equal("[:1 1]", Execute(wire, "INCR n|GET n"));
 
         await first.StartAsync();
-        await EnableAsync(wire);
-        Assert.Equal("[:1 1]", Execute(wire, "INCR n|GET n"));
         using var other = new RespWire(first.Client);
         await UntilAsync(() => other.Call("GET", "n") == "1");
-    }
-
-    [Fact]
-    [Trait("Category", "Long")]
-    public async Task TheFirstTransactions_WithoutAQuorum_AreRefusedLikeWrites()
-    {
-        using var scratch = new ScratchDirectory(AppContext.BaseDirectory);
-        using ServerCluster cluster = DemoCluster.Format(scratch.Path);
-        await cluster.StartAsync();
-        ServerProcess leader = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(60), default);
-        using var wire = new RespWire(leader.Client);
-        await UntilAsync(() => wire.Call("DECR", "n").StartsWith(':'));
-        await Task.WhenAll(cluster.Replicas.Where(it => it != leader).Select(static it => it.KillAsync()));
-
-        Assert.Matches("^-(ERR refused|NOLEADER) ", Execute(wire, "INCR n"));
-    }
-
-    [Fact]
-    public async Task TheFirstTransaction_BehindAFailedCommand_IsRefusedAtOnce()
-    {
-        await using ServedReplica replica = await ServedReplica.StartAsync();
-        using var connection = new ConnectionState(replica.State.Group);
-        var cause = new Refusal(RefusalCode.NoQuorum, 3500);
-        connection.Outage.Record(cause, Environment.TickCount64 - 3500);
-
-        Assert.Equal(RefusalReply.TextOf(cause), await replica.State.Upgrade.EnableTransactionsAsync(connection));
     }
 
     [Fact]
@@ -199,13 +166,10 @@ public sealed class TransactionTests
         var store = new KeyValueStore(new KeyValueStoreOptions());
         byte[] reply = new byte[KeyValueReply.CommandReplyBytesMax];
         store.Put([], Key, Deadlines.Never);
-        _ = store.Apply(UpgradeGate.LevelRequest, reply);
+        _ = store.Apply(FeedLines.LevelRequest, reply);
         Assert.Equal([(byte)KeyValueReplyType.Integer, 0, 0, 0, 0, 0, 0, 0, 0], reply);
         Assert.Equal((1, 0), (store.LiveCount, store.Deadlines.Count));
     }
-
-    /// <summary>On a slow machine the level may rise later than one EXEC waits.</summary>
-    internal static Task EnableAsync(RespWire wire) => UntilAsync(() => Execute(wire, "PING") == "[+PONG]");
 
     /// <summary>Sends commands between MULTI and EXEC, and returns the reply to EXEC.</summary>
     private static string Execute(RespWire wire, string block)

@@ -42,6 +42,8 @@ public sealed class SettingsTests
     [InlineData("none", "Backups:ProposalTimeout", "1s", "Backups:ProposalTimeout is not known")]
     [InlineData("none", "Replicas", "300", "but is 300")]
     [InlineData("1", "ClientAddress", "0.0.0.0:7102", "even with TrustedNetwork")]
+    [InlineData("none", "FeatureLevel", "3", "FeatureLevel is no longer a setting; remove it")]
+    [InlineData("1", "FeatureLevel", "3", "FeatureLevel is no longer a setting; remove it")]
     [InlineData("1", "ClientAddress", "7102", "expected a host and port")]
     public async Task A_mistake_is_named(string replica, string key, string value, string expected)
     {

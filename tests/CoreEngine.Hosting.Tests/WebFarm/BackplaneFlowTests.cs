@@ -9,7 +9,6 @@ using CoreEngine.Hosting.SignalR;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Xunit;
 
@@ -250,7 +249,7 @@ public sealed class BackplaneFlowTests
         ];
     }
 
-    /// <summary>The second engine has no backplane. It sends and expects the bytes of release 0.5.0.</summary>
+    /// <summary>The second engine has no backplane. It sends and expects the bytes of release 0.6.0.</summary>
     [SimulatedFact]
     public async Task Messages_are_exchanged_with_an_instance_of_the_earlier_release()
     {
@@ -279,11 +278,7 @@ public sealed class BackplaneFlowTests
         Assert.Equal([1], result.Reply.ToArray());
         await HubOf(hosts[1]).SendGroupExceptAsync("größe", "m", [2, new string('x', 700_000)], ["far"]);
         Assert.True(batches[^1].SequenceEqual(Released(2, 700_000)));
-
-        await HubOf(hosts[1]).SendAllAsync("m", [3, new string('x', 800_000)]);
-        Assert.Equal([1, 2, 3], client.Received.Select(static it => it.Number));
-        await hosts.UntilAsync(1, "ready", HealthStatus.Degraded);
-        Assert.Matches("above 760 KiB for replica 2", (await hosts.CheckAsync(1, "ready")).Description);
+        Assert.Equal([1, 2], client.Received.Select(static it => it.Number));
 
         static byte[] Released(int number, int padding)
         {

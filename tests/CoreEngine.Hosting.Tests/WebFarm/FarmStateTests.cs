@@ -55,7 +55,7 @@ public sealed class FarmStateTests
         // These keys have the same overflow bucket.
         Assert.All(Enumerable.Range(1, 100), i => Assert.Equal(0, table.Take(other, (uint)i << 14, 10, 1000)));
         Assert.All(Enumerable.Range(0, 40), _ => table.Take(Rule, 0, 0, 2000));
-        Assert.Equal((0, false, 0ul), (table.CommonBuckets, table.HasOwnPools, table.Digest));
+        Assert.Equal((false, false, 0ul), (table.IsFull(Rule), table.IsFull(flooded), table.Digest));
     }
 
     /// <summary>The framework's manual refill is proportional to real time, so the test stands in for its timer.

@@ -4,7 +4,6 @@ using System.Linq;
 using System.Net.Http;
 using System.Threading.RateLimiting;
 using System.Threading.Tasks;
-using CoreEngine.Hosting.RateLimits;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.RateLimiting;
@@ -101,37 +100,12 @@ public sealed class RateLimitTests
     }
 
     [SimulatedFact]
-    public async Task Policies_get_their_own_capacity_only_once_every_member_knows_the_format()
+    public async Task An_instance_answers_the_call_by_which_the_earlier_release_asks_for_pools()
     {
         await using Instances farm = await Instances.StartAsync(3);
-        farm.Hosts[3].GetRequiredService<PoolSwitch>().Handler!.Dispose();
-        int keys = 0;
-        while (keys <= PoolSwitch.CommonBucketsMax)
-        {
-            await AddKeysAsync(4000);
-        }
-
-        await AddKeysSlowlyAsync();
-        Assert.Equal((keys, false), (TableOf(3).CommonBuckets, TableOf(3).HasOwnPools));
-
-        await farm.Hosts[3].GetRequiredService<PoolSwitch>().StartAsync(default);
-        await AddKeysSlowlyAsync();
-        Assert.All([1, 2, 3], id => Assert.True(TableOf(id).HasOwnPools));
-        Assert.Equal(9, await Instances.CountGrantsAsync(20, _ => farm.Limiter(2).AcquireAsync("0")));
-
-        BucketTable TableOf(int id) => farm.Hosts[id].GetRequiredKeyedService<BucketMachine>("rate-limits").Table;
-
-        async Task AddKeysAsync(int count) => Assert.Equal(
-            count, await Instances.CountGrantsAsync(count, _ => farm.Limiter(1).AcquireAsync($"{keys++}")));
-
-        async Task AddKeysSlowlyAsync()
-        {
-            for (int i = 0; i < 4; i++)
-            {
-                await AddKeysAsync(1);
-                await Ambient.Delay(1000);
-            }
-        }
+        CallResult result = await farm.Hosts[1].GetRequiredService<Engine>().Calls
+            .CallAsync(2, "coreengine.rate-limits.2", default, TimeSpan.FromSeconds(5));
+        Assert.Equal(CallStatus.Replied, result.Status);
     }
 
     private static async Task<int> StatusAsync(HostCluster hosts, string path)

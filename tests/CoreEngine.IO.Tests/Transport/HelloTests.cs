@@ -49,6 +49,15 @@ public sealed class HelloTests : IDisposable
     public void Io_Transport_HelloWithoutACommonVersionIsRefused(ushort min, ushort max) =>
         AssertRefused(Good() with { VersionMin = min, VersionMax = max }, HelloRefusal.Version);
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(4)]
+    public void Io_Transport_HelloOfAnOldReleaseIsRefusedWithTheRemedy(ulong features)
+    {
+        AssertRefused(Good() with { Features = features }, HelloRefusal.Version);
+        Assert.Contains("to 0.6.0 first, or stop all replicas", Assert.Single(_rig.Lines), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Io_Transport_HelloWithAWiderVersionRangeIsAccepted()
     {

@@ -36,7 +36,7 @@ internal sealed class RawPeer : IDisposable
     }
 
     internal static Hello GoodHello(uint replica, uint target, Lane lane, ulong session = 1, ulong incarnation = 77) =>
-        new(1, 1, lane, HelloRefusal.None, replica, target, incarnation, TransportRig.Cluster, 0, session);
+        new(1, 1, lane, HelloRefusal.None, replica, target, incarnation, TransportRig.Cluster, Hello.Required, session);
 
     internal static byte[] Bytes(in Hello hello)
     {

@@ -10,9 +10,9 @@ using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Upgrade;
 
-/// <summary>Upgrades four running HotStuff replicas from a release to this build, one at a time, under load.</summary>
-/// <remarks>After each step every replica proves a write, and both builds must sign the same snapshot. Each build also
-/// downloads a snapshot from the other.</remarks>
+/// <summary>Upgrades four running HotStuff replicas from a release to this build, under load.</summary>
+/// <remarks>After each rolling step every replica proves a write, and both builds must sign the same snapshot. Each
+/// build also downloads a snapshot from the other.</remarks>
 internal sealed class HotStuffUpgradeRun
 {
     private readonly Stage _stage;
@@ -27,14 +27,14 @@ internal sealed class HotStuffUpgradeRun
     private NemesisCluster Cluster => _stage.Cluster;
 
     /// <summary>Returns a summary, or throws <see cref="ClusterException"/>.</summary>
-    internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
+    internal static async Task<string> RunAsync(string releasedTool, bool rolls, Action<string> say)
     {
         using var stage = new Stage();
         ClusterShape shape = ClusterShape.WithDefaultOptions();
         await stage.StartAsync(shape with { Tool = releasedTool, Replicas = 4, IsHotStuff = true }, pipeline: 1);
         say("four released HotStuff replicas are serving");
         var run = new HotStuffUpgradeRun(stage);
-        await run._overwrites.DuringAsync(() => run.UpgradeAsync(say));
+        await run._overwrites.DuringAsync(() => rolls ? run.RollAsync(say) : run.StopAllAsync(say));
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         return $"{verdict}; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}";
@@ -96,7 +96,14 @@ internal sealed class HotStuffUpgradeRun
         }
     }
 
-    private async Task UpgradeAsync(Action<string> say)
+    private async Task StopAllAsync(Action<string> say)
+    {
+        await FullStop.RunAsync(_stage, _overwrites, say);
+        await KeyRotation.RunAsync(_stage, Cluster.Replica(1));
+        await _stage.Load.GoesOnAsync();
+    }
+
+    private async Task RollAsync(Action<string> say)
     {
         foreach (ServerProcess replica in Cluster.Replicas)
         {

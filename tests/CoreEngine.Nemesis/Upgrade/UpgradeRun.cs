@@ -1,4 +1,6 @@
 using System;
+using System.Collections.Generic;
+using System.Linq;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -7,28 +9,26 @@ using CoreEngine.Nemesis.Cluster;
 
 namespace CoreEngine.Nemesis.Upgrade;
 
-/// <summary>Upgrades a running cluster from a release to this build, one replica at a time, under load.</summary>
-/// <remarks>After each step every replica leads once and sends a snapshot, so that both builds act in every role
-/// towards each other. One client session lasts through the whole run.</remarks>
+/// <summary>Upgrades a loaded cluster from a release to this build: one replica at a time if this build supports it as
+/// a peer, and else by a <see cref="FullStop"/>.</summary>
+/// <remarks>After each rolling step every replica leads once and sends a snapshot, so that both builds act in every
+/// role towards each other. One client session lasts through the whole run.</remarks>
 internal sealed class UpgradeRun
 {
-    private const int TransactionAttemptsMax = 10;
+    private const int AttemptsMax = 10;
 
     private static readonly Version FirstWithHotStuff = new(0, 2);
-    private static readonly Version FirstWithDeadlines = new(0, 2);
-    private static readonly Version FirstWithTransactions = new(0, 3);
     private static readonly Version FirstThatFreesVolumes = new(0, 3);
+    private static readonly Version FirstThatRolls = new(0, 6);
 
     private readonly Stage _stage;
-    private readonly Version _release;
     private readonly OverwriteLoad _overwrites;
     private long _session;
     private long _sequence = 1;
 
-    private UpgradeRun(Stage stage, Version release)
+    private UpgradeRun(Stage stage)
     {
         _stage = stage;
-        _release = release;
         _overwrites = new OverwriteLoad(stage.Cluster);
     }
 
@@ -48,7 +48,8 @@ internal sealed class UpgradeRun
             await HotStuffUpgradeRun.RecoverFullDisksAsync(releasedTool, say);
         }
 
-        return $"Raft: {raft}. HotStuff: {await HotStuffUpgradeRun.RunAsync(releasedTool, say)}";
+        string hotStuff = await HotStuffUpgradeRun.RunAsync(releasedTool, release >= FirstThatRolls, say);
+        return $"Raft: {raft}. HotStuff: {hotStuff}";
     }
 
     private static async Task<(string Verdict, Version Release)> RunRaftAsync(string releasedTool, Action<string> say)
@@ -58,17 +59,25 @@ internal sealed class UpgradeRun
         say("three released replicas are serving");
         RespReply info = await stage.Cluster.CallAsync(stage.Cluster.Replica(1), ["INFO"]);
         string[] version = info.String!.Split("coreengine_version:")[1].Split('.');
-        var run = new UpgradeRun(stage, Version.Parse($"{version[0]}.{version[1]}"));
-        await run._overwrites.DuringAsync(() => run.UpgradeAsync(say));
+        var release = Version.Parse($"{version[0]}.{version[1]}");
+        var run = new UpgradeRun(stage);
+        await run.OpenSessionAsync();
+        await run._overwrites.DuringAsync(() => release >= FirstThatRolls
+            ? run.RollAsync(say)
+            : FullStop.RunAsync(stage, run._overwrites, say));
+        await stage.Cluster.CallAsync(
+            stage.Cluster.Replica(1),
+            ["INFO"],
+            static reply => reply.String!.Contains("feature_level:5", StringComparison.Ordinal));
+        await run.CheckCommandsAsync();
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         await run.ContinueSessionAsync(stage.Cluster.Replica(1));
-        return (verdict, run._release);
+        return (verdict, release);
     }
 
-    private async Task UpgradeAsync(Action<string> say)
+    private async Task RollAsync(Action<string> say)
     {
-        await OpenSessionAsync();
         foreach (ServerProcess replica in Cluster.Replicas)
         {
             await replica.StopCleanlyAsync();
@@ -76,7 +85,6 @@ internal sealed class UpgradeRun
             await replica.StartAsync();
             await Cluster.CaughtUpAsync(replica);
             say($"replica {replica.Replica} runs this build");
-            await CheckTransactionAsync(replica);
             foreach (ServerProcess leader in Cluster.Replicas)
             {
                 ServerProcess follower = Cluster.Replicas[(int)leader.Replica % Cluster.Replicas.Count];
@@ -86,7 +94,7 @@ internal sealed class UpgradeRun
                     $"replica {leader.Replica} does not lead");
                 await SendSnapshotAsync(leader, follower);
                 await ContinueSessionAsync(follower);
-                await CheckNewCommandsAsync(replica);
+                await CheckCommandsAsync();
                 await _stage.Load.GoesOnAsync();
                 say($"  replica {leader.Replica} led, and replica {follower.Replica} caught up from its snapshot");
             }
@@ -104,45 +112,51 @@ internal sealed class UpgradeRun
         await Cluster.CaughtUpAsync(follower);
     }
 
-    /// <summary>A replica of 0.1.0 would skip these entries, so they must be refused until none is left. With a later
-    /// release they must work throughout.</summary>
-    private async Task CheckNewCommandsAsync(ServerProcess upgraded)
+    /// <summary>Every replica serves an expiring key, a transaction, and reads among pipelined writes, for which this
+    /// build logs markers.</summary>
+    private async Task CheckCommandsAsync()
     {
-        string[] command = ["SET", "expiring", "1", "EX", "3600"];
-        if (_release >= FirstWithDeadlines || upgraded == Cluster.Replicas[^1])
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
-            await Cluster.CallAsync(upgraded, command);
-            return;
-        }
-
-        using RespConnection connection = await Cluster.ConnectAsync(upgraded);
-        RespReply reply = await connection.CallAsync(command);
-        if (!reply.IsError("UPGRADING"u8) && !reply.IsError("NOLEADER"u8))
-        {
-            throw new ClusterException($"a mixed cluster answered SET with EX: {reply.String}");
+            await ExpectAsync(replica, "SET p 1 EX 3600|GET p|INCRBY p 2|GET p|SET p 7|GET p", "OK 1 3 3 OK 7");
+            await ExpectAsync(replica, "MULTI|SET t 4|INCR t|EXEC|GET t", "OK QUEUED QUEUED 2 OK 5 5");
         }
     }
 
-    /// <summary>Beside a release without transactions, they must be refused until the last replica is upgraded.
-    /// </summary>
-    private async Task CheckTransactionAsync(ServerProcess upgraded)
+    /// <summary>Sends a pipeline, and repeats it after an error, which a change of leader can cause.</summary>
+    private async Task ExpectAsync(ServerProcess replica, string commands, string expected)
     {
-        bool mustApply = _release >= FirstWithTransactions || upgraded == Cluster.Replicas[^1];
         for (int attempt = 1; ; attempt++)
         {
-            using RespConnection connection = await Cluster.ConnectAsync(upgraded);
-            await connection.CallAsync("MULTI");
-            await connection.CallAsync("SET", "in-transaction", "1");
-            RespReply reply = await connection.CallAsync("EXEC");
-            bool isApplied = reply.Type == RespReplyType.Array;
-            if (mustApply ? isApplied : reply.IsError("UPGRADING"u8))
+            using RespConnection connection = await Cluster.ConnectAsync(replica);
+            string[][] pipeline = [.. commands.Split('|').Select(static command => command.Split(' '))];
+            foreach (string[] words in pipeline)
+            {
+                connection.Begin(words.Length);
+                Array.ForEach(words, word => connection.Add(word));
+            }
+
+            await connection.FlushAsync();
+            List<string?> replies = [];
+            bool hasError = false;
+            for (long left = pipeline.Length; left > 0; left--)
+            {
+                RespReply reply = await connection.ReadAsync();
+                left += reply.Type == RespReplyType.Array ? reply.Integer : 0;
+                hasError |= reply.Type == RespReplyType.Error;
+                bool isNumber = reply.Type is RespReplyType.Integer or RespReplyType.Array;
+                replies.Add(isNumber ? $"{reply.Integer}" : reply.String);
+            }
+
+            string actual = string.Join(' ', replies);
+            if (actual == expected)
             {
                 return;
             }
 
-            if (isApplied || attempt == TransactionAttemptsMax)
+            if (!hasError || attempt == AttemptsMax)
             {
-                throw new ClusterException($"replica {upgraded.Replica} answered EXEC: {reply.Type} {reply.String}");
+                throw new ClusterException($"replica {replica.Replica} answered {commands} with {actual}");
             }
         }
     }

@@ -55,23 +55,6 @@ public sealed class LockOperationTests
         Assert.Empty(await listing.Within(LockCluster.Limit));
     }
 
-    [SimulatedFact]
-    public async Task A_holder_that_would_not_notice_is_not_forced_out()
-    {
-        await using LockCluster cluster = await LockCluster.StartAsync();
-        var old = new GroupLockTransport(cluster.Groups[1]);
-        var key = new SessionKey((ulong)await SendAsync(new(LockOperation.Open, new(0, 7), 10_000)), 7);
-        long token = await SendAsync(new(LockOperation.Acquire, key, 1, "a", 1));
-
-        await Assert.ThrowsAsync<NotSupportedException>(() => cluster[1].ForceReleaseAsync("a", token).AsTask());
-
-        LockRequest holder = Assert.Single(await cluster[1].ListAsync());
-        Assert.Equal((token, 0u, ManualClock.Lease), (holder.FencingToken, holder.Replica, holder.LeaseDuration));
-
-        async Task<long> SendAsync(LockCommand command) =>
-            (await old.DecideAsync(command, LeaseClock.Now, default)).Reply.Value;
-    }
-
     [Fact]
     public async Task Metrics_count_holders_and_waiters_whatever_the_default_durability()
     {

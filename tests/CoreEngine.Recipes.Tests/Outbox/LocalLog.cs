@@ -18,8 +18,6 @@ internal sealed class LocalLog : IOutboxLog
 
     internal ulong Term { get; set; } = 1;
 
-    internal bool AllowsPins { get; set; }
-
     internal ulong Stamp { get; set; }
 
     internal Action Step { get; set; } = () => { };
@@ -70,8 +68,6 @@ internal sealed class LocalLog : IOutboxLog
         await lost.CancelAsync();
         await leading;
     }
-
-    public Task<bool> AllowsPinsAsync() => Task.FromResult(AllowsPins);
 
     public Task<OutboxResult> ProposeAsync(ControlCommand command, CancellationToken cancellationToken)
     {

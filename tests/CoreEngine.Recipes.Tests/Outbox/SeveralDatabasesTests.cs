@@ -26,13 +26,11 @@ public sealed class SeveralDatabasesTests : IDisposable
 
     [SimulatedTheory]
     [Trait("Category", "Slow")]
-    [InlineData(1, 10_000, false)]
-    [InlineData(16, 10_000, false)]
-    [InlineData(1, 1, false)]
-    [InlineData(1, 1, true)]
-    [InlineData(16, 4, true)]
-    public async Task No_restore_is_reported_while_the_databases_overtake_each_other(
-        int concurrency, int retained, bool allowsPins)
+    [InlineData(1, 10_000)]
+    [InlineData(16, 10_000)]
+    [InlineData(1, 1)]
+    [InlineData(16, 4)]
+    public async Task No_restore_is_reported_while_the_databases_overtake_each_other(int concurrency, int retained)
     {
         var random = new Random(39);
         List<string> texts = [];
@@ -42,14 +40,13 @@ public sealed class SeveralDatabasesTests : IDisposable
             string[] emitted = [.. Enumerable.Range(texts.Count, 10).Select(i => $"{keys[random.Next(5)]}{i}")];
             texts.AddRange(emitted);
             _log.TakeOver();
-            _log.AllowsPins = allowsPins;
             _log.Emit(emitted);
             await _log.LeadUntilAsync(CreateRouter(concurrency), Compacting with { RetainedEffects = retained });
         }
 
         AssertApplied(texts);
         Assert.Equal(0UL, Restores);
-        Assert.Equal(allowsPins, Pins > 0);
+        Assert.True(Pins > 0);
     }
 
     [Fact]
@@ -195,12 +192,7 @@ public sealed class SeveralDatabasesTests : IDisposable
         DelegateSink router = Route(_first.CreateSink(cluster.Id), _second.CreateSink(cluster.Id));
         _second.Copy("mail", "empty");
         cluster.Dispatch(router, Fast with { RetainedEffects = 2 });
-        await UntilAsync(async () =>
-        {
-            await cluster.SendAsync("a1");
-            return backlogs.All(backlog => backlog.AllowsPins);
-        });
-        await UntilAsync(new GroupLog(cluster.Id, cluster.Groups.Values.First().Group).AllowsPinsAsync);
+        await cluster.SendAsync("a1");
         await cluster.SendAsync("b1", "b2");
         _ = await cluster.DrainAsync();
         await cluster.SendAsync("a2", "a3", "a4");
@@ -282,7 +274,6 @@ public sealed class SeveralDatabasesTests : IDisposable
     {
         ulong before = Restores;
         _log.TakeOver();
-        _log.AllowsPins = true;
         _log.Emit(texts);
         return _log.LeadUntilAsync(
             CreateRouter(), Compacting with { RetainedEffects = 2 }, () => _log.Pending == 0 || Restores > before);

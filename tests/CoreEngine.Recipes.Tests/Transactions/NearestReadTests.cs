@@ -81,7 +81,7 @@ public sealed class NearestReadTests
     });
 
     [Fact]
-    public void Replicas_of_an_earlier_release_are_read_linearizably() => RunReader(async (_, reader) =>
+    public void Replicas_without_round_trips_are_read_linearizably() => RunReader(async (_, reader) =>
     {
         reader.Process.RoundTrips = static _ => null;
         Assert.Equal(Guarantee.KeyRead, (await reader.Reads.GetAsync("a", Lax)).Point.Guarantee);

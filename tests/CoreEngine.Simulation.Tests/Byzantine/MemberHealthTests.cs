@@ -82,18 +82,6 @@ public sealed class MemberHealthTests
     }
 
     [Fact]
-    public void MembersOfTheOlderReleaseCountAsHealthy()
-    {
-        using ByzantineWorld world = Bft.Start();
-        world[3].Outgoing = world[4].Outgoing = frame =>
-            frame.Type == MessageType.HotStuffStatus ? frame with { Header = frame.Header with { Term = 0 } } : frame;
-        world.RunFor(2 * Bft.Second);
-
-        Assert.Empty(world[1].Group.Problems);
-        Assert.Equal(1, world[1].Status.RemainingFaults);
-    }
-
-    [Fact]
     public void AFullDiskUsesUpAToleratedFault()
     {
         using ByzantineWorld world = Bft.Start();

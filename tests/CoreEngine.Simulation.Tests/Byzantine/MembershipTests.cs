@@ -133,19 +133,6 @@ public sealed class MembershipTests : IDisposable
     }
 
     [Fact]
-    public void Members_that_answer_no_query_as_in_0_2_0_do_not_block_a_change()
-    {
-        Array.ForEach(_world.Replicas[2..], replica => replica.Outgoing = frame => frame.Type switch
-        {
-            MessageType.HotStuffKeyReply => null,
-            MessageType.HotStuffStatus => new Frame(frame.Header with { Term = 0 }, frame.Body),
-            _ => frame,
-        });
-
-        Assert.Equal(Outcome.Committed, Change(new() { Set = Members(5, 6, 7) }).Outcome);
-    }
-
-    [Fact]
     public void Approvals_are_visible_and_that_of_a_change_ends_with_its_call()
     {
         Task<MembershipOutcome> change = Approve(1, new() { Remove = [4] });

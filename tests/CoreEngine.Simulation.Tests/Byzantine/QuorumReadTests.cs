@@ -7,7 +7,7 @@ using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Byzantine;
 
-/// <summary>Reads at replica 4 among lying, restarted and older members. The clients check linearizability.</summary>
+/// <summary>Reads at replica 4 among lying and restarted members. The clients check linearizability.</summary>
 public sealed class QuorumReadTests
 {
     [Theory]
@@ -57,26 +57,6 @@ public sealed class QuorumReadTests
         world[2].Outgoing = isNeeded ? world[3].Outgoing : null;
 
         Assert.Equal(isNeeded, ReadCommitsABlock(world));
-    }
-
-    [Theory]
-    [InlineData(1, false)]
-    [InlineData(2, true)]
-    public void Older_members_get_no_query(int older, bool needsBlock)
-    {
-        const ulong AnswersReadsFlag = 8;
-        using ByzantineWorld world = Bft.Start();
-        int queries = 0;
-        foreach (ByzantineReplica replica in world.Replicas[..older])
-        {
-            replica.Incoming = frame => queries += frame.Type == MessageType.HotStuffReadQuery ? 1 : 0;
-            replica.Outgoing = static frame => frame.Type == MessageType.HotStuffStatus
-                ? frame with { Header = frame.Header with { Term = frame.Header.Term & ~AnswersReadsFlag } }
-                : frame;
-        }
-
-        Assert.Equal(needsBlock, ReadCommitsABlock(world));
-        Assert.Equal(0, queries);
     }
 
     [Fact]

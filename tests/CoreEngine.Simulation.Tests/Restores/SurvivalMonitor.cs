@@ -48,14 +48,13 @@ internal sealed class SurvivalMonitor(Site site)
         }
     }
 
-    /// <param name="mayEnd">The table does not know the session's history, so a restore has ended it.</param>
-    internal void CheckResumption(Write opening, Session resumed, bool mayEnd)
+    internal void CheckResumption(Write opening, Session resumed)
     {
         bool isAlive = _owed.ContainsKey(opening.Value);
         Site.Require(isAlive || !resumed.IsOpen, $"a session of a lost history was resumed: {opening}");
         if (resumed.Opening.Refusal.Code == RefusalCode.SessionExpired)
         {
-            Site.Require(!isAlive || mayEnd, $"lost session: {opening}");
+            Site.Require(!isAlive, $"lost session: {opening}");
             _ = site.Reached.Add("lost session refused");
         }
     }

@@ -98,16 +98,12 @@ internal sealed class Writers(Site site)
     private void OpenSession(EngineServer server)
     {
         Write write = Begin(WriteKind.SessionOpening, server);
-        Group journal = server.Journal!;
-        bool knowsAll = journal.Runtime.KnowHistories(journal.Members.Members.Select(static it => it.Replica)) == true;
-        SurvivalMonitor? endsWith = knowsAll ? null : Monitor;
-        Await(server, journal.OpenSessionAsync(Sessions).AsTask(), session =>
+        Await(server, server.Journal!.OpenSessionAsync(Sessions).AsTask(), session =>
         {
             Complete(write, session.Opening);
             if (session.IsOpen)
             {
-                Write opening = write with { Index = session.Opening.Coordinate.Index };
-                _sessions.Add(new(opening, session.Number, Next: 1, endsWith));
+                _sessions.Add(new(write with { Index = session.Opening.Coordinate.Index }, session.Number, Next: 1));
             }
         });
     }
@@ -118,7 +114,7 @@ internal sealed class Writers(Site site)
         _ = _sessions.Remove(saved);
         Await(server, server.Journal!.ResumeSessionAsync(saved.Number, saved.Next, Sessions).AsTask(), session =>
         {
-            Monitor.CheckResumption(saved.Opening, session, mayEnd: (saved.EndsWith ?? Monitor) != Monitor);
+            Monitor.CheckResumption(saved.Opening, session);
             if (session.IsOpen)
             {
                 Propose(server, session);
@@ -175,8 +171,7 @@ internal sealed class Writers(Site site)
         }
     });
 
-    /// <param name="EndsWith">Its history, if some member had not connected to the replica that opened it.</param>
-    private sealed record SavedSession(Write Opening, ulong Number, ulong Next, SurvivalMonitor? EndsWith);
+    private sealed record SavedSession(Write Opening, ulong Number, ulong Next);
 
     private sealed record Call(EngineServer Server, Engine Engine)
     {

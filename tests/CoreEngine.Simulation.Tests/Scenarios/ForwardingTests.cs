@@ -35,7 +35,6 @@ public sealed class ForwardingTests
     [InlineData(1UL, 0u, Outcome.Refused)]
     [InlineData(1UL, 1u, Outcome.Committed)]
     [InlineData(2UL, 0u, Outcome.Committed)]
-    [InlineData(0UL, 1u, Outcome.Unknown)]
     public void A_refusal_counts_only_for_the_frame_and_boot_that_it_names(ulong frame, uint bootMask, Outcome expected)
     {
         using Script script = Script.Started(new WorldOptions { Seed = 1 });
@@ -73,7 +72,6 @@ public sealed class ForwardingTests
         script.Until(() => script[2].Runtime.Proposals.Forwarded == 2, "both are forwarded");
         script.Lift(hold);
 
-        // A leader of an older release drops the fence.
         _ = script.Rule((in header, body) =>
             Frames.Is(header, MessageType.Forward) && body.IsEmpty && !isFenceAnswered ? FrameFate.Drop : default);
         world.Network.Disconnect(1, 2);

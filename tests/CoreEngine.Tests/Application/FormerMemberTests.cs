@@ -1,6 +1,4 @@
 using System;
-using System.Collections.Concurrent;
-using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Tests.HotStuff;
@@ -74,22 +72,6 @@ public sealed class FormerMemberTests
         await cluster.StartAsync(5);
         await cluster.ReconfigureAsync(cluster.Members(1, 2, 3, 5), 1, 2, 3);
         _ = await LevelAsync(level => level == 2);
-    }
-
-    [SimulatedFact]
-    public async Task A_HotStuff_group_that_begins_beside_an_older_engine_warns()
-    {
-        ConcurrentQueue<string> log = [];
-        await using var cluster = new SignedCluster { Options = options => options with { Log = log.Enqueue } };
-        cluster.ChangeGroup = (replica, options) =>
-        {
-            cluster.Engine(replica).Host.Shards[0].Loop.Peers.RecordFeatures(9, features: 0);
-            return options;
-        };
-        await cluster.StartAsync(1, 2, 3, 4);
-        _ = await cluster.CommitAsync(cluster[1], 1);
-
-        await cluster.UntilAsync(() => log.Any(line => line.Contains("history 0", StringComparison.Ordinal)));
     }
 
     private sealed class Level() : PlainMachine<long, long, long>(0)

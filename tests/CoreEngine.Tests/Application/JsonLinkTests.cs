@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.IO;
@@ -9,7 +8,6 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
-using CoreEngine.Tests.HotStuff;
 using CoreEngine.Typed;
 using Xunit;
 // Goal: a snapshot keeps shared buffers and nodes, and null fields. Method: restore one, and compare identities.
@@ -111,23 +109,6 @@ public sealed partial class JsonLinkTests
     {
         byte[] bytes = [.. await WriteAsync(new()), .. "TSML"u8, .. BitConverter.GetBytes(length)];
         _ = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(bytes));
-    }
-
-    /// <summary>One replica has copies, so it writes what older releases do. A differing replica would stop.</summary>
-    [SimulatedFact]
-    public async Task Signed_snapshots_have_the_bytes_of_older_releases_before_strict_mode()
-    {
-        int machines = 0;
-        ConcurrentQueue<string> log = [];
-        await using var cluster = new SignedCluster { Machine = () => new Pair(_page, shares: machines++ > 0) };
-        cluster.Options = options => options with { FeatureLevel = 3, Log = log.Enqueue };
-        await cluster.StartAsync(1, 2, 3, 4);
-        _ = await cluster.RetryAsync(
-            () => cluster[1].As<Pair>().ProposeAsync(0), result => result.Status == CommandStatus.Applied);
-
-        _ = await cluster.RetryAsync(() => cluster[1].SnapshotAsync(), it => it.IsTaken || cluster[1].Fault != null);
-        Assert.Null(cluster[1].Fault);
-        Assert.Contains(log, line => line.Contains("restores copies", StringComparison.Ordinal));
     }
 
     [SimulatedFact]
@@ -248,12 +229,6 @@ public sealed partial class JsonLinkTests
         public string[] Names { get; set; } = [];
 
         public Ring? Next { get; set; }
-    }
-
-    private sealed class Pair(byte[] page, bool shares) : StateMachine<State, int, int>(
-        new() { Map = new() { ["a"] = page, ["b"] = shares ? page : [.. page] } }, LinkJson.Default)
-    {
-        protected override int Apply(int command, CommandContext context) => command;
     }
 
     [JsonSerializable(typeof(State))]

@@ -2,7 +2,6 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
-using CoreEngine.IO.Transport;
 using CoreEngine.Tests.Support;
 using Xunit;
 
@@ -55,23 +54,6 @@ public sealed class FirstDocumentTests
         Assert.Contains("Unreachable: replica 3", error.Message, StringComparison.Ordinal);
 
         await cluster.StartAsync(3);
-        Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
-        Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
-    }
-
-    [SimulatedFact]
-    public async Task A_replica_opens_no_control_group_that_an_older_release_would_leave_waiting()
-    {
-        await using Cluster cluster = await Cluster.OpenAsync(3);
-        _ = await cluster.LeaderAsync();
-        await Ambient.Delay(2000);
-        cluster.Engine(2).Host.Loop.Peers.RecordFeatures(3, Hello.KnowsHistories);
-        cluster.Engine(3).Host.Loop.Peers.RecordFeatures(2, Hello.KnowsHistories);
-        _ = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.Engine(1).Documents.OpenAsync("cart").AsTask());
-        Assert.Equal([true, false, false], cluster.Replicas.Select(id => HasControlGroup(cluster, id)));
-
-        cluster.Engine(2).Host.Loop.Peers.RecordFeatures(3, Hello.KnowsHistories | Hello.JoinsControl);
-        cluster.Engine(3).Host.Loop.Peers.RecordFeatures(2, Hello.KnowsHistories | Hello.JoinsControl);
         Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
         Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
     }

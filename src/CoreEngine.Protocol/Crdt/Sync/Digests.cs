@@ -18,7 +18,7 @@ internal static class Digests
         peer.BeginPush(peer.PushActor);
         peer.Acknowledged.Clear();
         peer.ServedByNs = 0;
-        (peer.DrainedNs, peer.AnswersProbes, peer.AwaitedNs) = (sync.NowNs, false, null);
+        (peer.DrainedNs, peer.AwaitedNs) = (sync.NowNs, null);
         peer.EqualAt = ulong.MaxValue;
         peer.HasSentDigest = false;
         peer.DigestNs = sync.Options.DigestNs;

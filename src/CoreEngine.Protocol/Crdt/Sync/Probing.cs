@@ -12,10 +12,9 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 internal static class Probing
 {
     /// <summary>Whether everything that was in flight at a past time has arrived or is lost. If not, probes.</summary>
-    /// <param name="patienceNs">How long to wait for a peer that never replies, as one of 0.3.0.</param>
-    internal static bool HasDrained(SyncState sync, SyncPeer peer, long sinceNs, long patienceNs)
+    internal static bool HasDrained(SyncState sync, SyncPeer peer, long sinceNs)
     {
-        if (peer.DrainedNs >= sinceNs || (!peer.AnswersProbes && sync.NowNs - sinceNs >= patienceNs))
+        if (peer.DrainedNs >= sinceNs)
         {
             return true;
         }
@@ -75,7 +74,7 @@ internal static class Probing
         }
         else if (time <= (ulong)sync.NowNs && (long)time >= peer.DrainedNs)
         {
-            (peer.DrainedNs, peer.Arrived, peer.AnswersProbes) = ((long)time, arrived, true);
+            (peer.DrainedNs, peer.Arrived) = ((long)time, arrived);
         }
     }
 }

@@ -36,7 +36,7 @@ internal static class Pulling
             return;
         }
 
-        if (peer.ServedByNs != 0 && !Probing.HasDrained(sync, peer, peer.ServedByNs, sync.Options.ResendNsMax))
+        if (peer.ServedByNs != 0 && !Probing.HasDrained(sync, peer, peer.ServedByNs))
         {
             return;
         }

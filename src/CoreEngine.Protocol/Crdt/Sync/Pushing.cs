@@ -82,8 +82,7 @@ internal static class Pushing
     /// <summary>Rewinds to the last acknowledged event once a probe shows a loss, with exponential backoff.</summary>
     private static void Resend(SyncState sync, SyncPeer peer)
     {
-        if (peer.PushedCount == 0 || sync.NowNs < peer.ResendAtNs
-            || !Probing.HasDrained(sync, peer, peer.ResendAtNs, sync.Options.ResendNsMax))
+        if (peer.PushedCount == 0 || sync.NowNs < peer.ResendAtNs || !Probing.HasDrained(sync, peer, peer.ResendAtNs))
         {
             return;
         }

@@ -62,8 +62,7 @@ internal static class StateFetching
         {
             sync.Wake(fetch.RetryAtNs);
         }
-        else if (fetch.IsRefused || fetch.IsJoining
-            || Probing.HasDrained(sync, fetch.Peer, fetch.RetryAtNs, long.MaxValue))
+        else if (fetch.IsRefused || fetch.IsJoining || Probing.HasDrained(sync, fetch.Peer, fetch.RetryAtNs))
         {
             Retry(sync);
             sync.Wake(fetch.RetryAtNs);

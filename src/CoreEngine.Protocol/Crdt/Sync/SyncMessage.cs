@@ -45,13 +45,13 @@ internal enum SyncMessage : byte
     /// <summary>Names the ranges whose entries are wanted.</summary>
     Select = 14,
 
-    /// <summary>Requests the peer's wall clock: see <see cref="ClockCheck"/>. Older builds ignore it.</summary>
+    /// <summary>Requests the peer's wall clock: see <see cref="ClockCheck"/>.</summary>
     ClockRequest = 15,
 
     /// <summary><c>varint wall clock in milliseconds | varint highest timestamp in the document</c>.</summary>
     ClockReply = 16,
 
-    /// <summary>Asks whether anything is still in flight: see <see cref="Probing"/>. Older builds drop it.</summary>
+    /// <summary>Asks whether anything is still in flight: see <see cref="Probing"/>.</summary>
     Probe = 17,
 
     /// <summary>The reply to <see cref="Probe"/>.</summary>

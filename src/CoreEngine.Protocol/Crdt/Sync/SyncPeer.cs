@@ -126,9 +126,6 @@ internal sealed class SyncPeer(uint id)
     /// <summary>The last pushed event that had reached it then, whether or not that was durable.</summary>
     internal ulong Arrived { get; set; }
 
-    /// <summary>Whether it has answered a probe since the link came up.</summary>
-    internal bool AnswersProbes { get; set; }
-
     /// <summary>Its probe that is not answered yet.</summary>
     internal (ulong Time, int Actor)? OwedProbe { get; set; }
 

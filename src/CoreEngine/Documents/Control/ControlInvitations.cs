@@ -1,7 +1,5 @@
-using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
-using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
 using CoreEngine.Raft;
@@ -12,7 +10,7 @@ namespace CoreEngine.Documents;
 /// call at only one replica.</summary>
 /// <remarks>Runs in the control group's shard. A numbered document invites nobody: it is stored only where it is
 /// opened, so a release that adds the first one must be on every replica before it takes a change.</remarks>
-internal sealed class ControlInvitations(IEngineHost host, DocumentOpenings documents) : IShardService
+internal sealed class ControlInvitations(DocumentOpenings documents) : IShardService
 {
     private const ushort InvitesFlag = 1;
 
@@ -35,9 +33,7 @@ internal sealed class ControlInvitations(IEngineHost host, DocumentOpenings docu
 
     private bool IsInvitation(in FrameHeader header) => (MessageType)header.Type switch
     {
-        // An older release does not follow, and would leave the group waiting on every replica that did.
-        MessageType.FoundRequest => (header.Flags & InvitesFlag) != 0 && host.Roster.InitialMembers
-            .Except([header.From, host.Options.Replica]).All(host.Loop.Peers.JoinsControl),
+        MessageType.FoundRequest => (header.Flags & InvitesFlag) != 0,
 
         // The others completed the bootstrap while this replica restarted.
         MessageType.AppendEntries or MessageType.PreVoteRequest => documents.IsStored(ControlGroup.Id),

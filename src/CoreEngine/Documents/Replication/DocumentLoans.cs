@@ -37,8 +37,7 @@ internal readonly record struct Keeper(uint Replica, LoanState State, byte Progr
 
 /// <summary>Keeps numbered documents open for the replicas that ask, so that they replicate. Thread-safe.</summary>
 /// <remarks>A request replaces the caller's previous one. For each document it has a u32 ID, and a byte that is 1 to
-/// keep it open. The reply has a <see cref="LoanState"/> and a byte of progress for each. Releases up to 0.5.0 have
-/// no such service, which counts as a refusal.</remarks>
+/// keep it open. The reply has a <see cref="LoanState"/> and a byte of progress for each.</remarks>
 internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents)
 {
     internal const int DocumentsMax = 8192;

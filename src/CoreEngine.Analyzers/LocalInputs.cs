@@ -78,7 +78,6 @@ internal static class LocalInputs
         _ => time.Symbol() is { IsStatic: false } && HasNoKind(time.Receiver()),
     };
 
-    /// <summary>With a JSON context, such a collection is refused at run time instead.</summary>
     private static bool SortsByCulture(IOperation step) =>
         step.Type is INamedTypeSymbol { Arity: > 0 } type && type.Name.Contains("Sorted")
         && type.TypeArguments[0].SpecialType is SpecialType.System_String

@@ -55,8 +55,6 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
     internal MachineKind Kind => kind;
 
     /// <summary>The engine's base class or interface, with the application's type arguments.</summary>
-    internal INamedTypeSymbol EngineType => engineType;
-
     /// <summary>The source generator completes it. No release has such a class, so its findings are errors.</summary>
     internal bool IsGenerated => engineType.Name.StartsWith("Replicated", System.StringComparison.Ordinal);
 

@@ -22,8 +22,6 @@ internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProv
 
     internal IEnumerable<SyntaxTree> Trees => compilation.SyntaxTrees;
 
-    internal bool IsAot => IsSet("PublishAot") || IsSet("IsAotCompatible");
-
     internal bool GeneratesEndpoints => IsSet("EnableRequestDelegateGenerator");
 
     internal bool HasInvariantCulture => IsSet("InvariantGlobalization");

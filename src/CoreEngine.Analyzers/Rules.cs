@@ -61,12 +61,6 @@ internal static class Rules
         "The query returns '{0}', which later commands change while the caller reads it. Return a copy that shares "
         + "no mutable object with the state.");
 
-    internal static readonly DiagnosticDescriptor JsonLoses = Rule(
-        "CE1012", "JSON loses a member", "JSON would lose '{0}': {1}");
-
-    internal static readonly DiagnosticDescriptor JsonChanges = Rule(
-        "CE1013", "JSON can change a value", "JSON can change '{0}': {1}");
-
     internal static readonly DiagnosticDescriptor Identity = Rule(
         "CE1014", "A replicated class depends on an object's identity",
         "'{0}' in '{1}' depends on two references to one object, but a snapshot restores a copy. Compare keys or enum "
@@ -80,7 +74,7 @@ internal static class Rules
     internal static readonly ImmutableArray<DiagnosticDescriptor> All =
     [
         Failure, Clock, Randomness, HashCode, Concurrency, InputOutput, Culture, OutsideState, HashOrder, LateRejection,
-        QueryChanges, QueryExposes, JsonLoses, JsonChanges, Identity, UntypedEndpoint,
+        QueryChanges, QueryExposes, Identity, UntypedEndpoint,
     ];
 
     private static DiagnosticDescriptor Rule(string id, string title, string message) =>

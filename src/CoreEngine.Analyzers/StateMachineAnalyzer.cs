@@ -11,7 +11,7 @@ using Microsoft.CodeAnalysis.Operations;
 
 namespace CoreEngine.Analyzers;
 
-/// <summary>Warns of code that can make replicas differ, and of data that JSON would lose.</summary>
+/// <summary>Warns of code that can make replicas differ.</summary>
 [DiagnosticAnalyzer(LanguageNames.CSharp)]
 public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
 {
@@ -31,7 +31,7 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
         });
     }
 
-    /// <summary>Binds nothing until it meets a state machine, a query or a serializer.</summary>
+    /// <summary>Binds nothing until it meets a state machine or a query.</summary>
     private sealed class Run(Project project)
     {
         private readonly ConcurrentDictionary<(string, Location, string), bool> _reported = new();
@@ -41,8 +41,7 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
             if (Machine.Of(context.Symbol as INamedTypeSymbol) is { } machine)
             {
                 Report(context.ReportDiagnostic, machine.Type.Name, machine.Type.Locations[0], () =>
-                    CommandRules.Check(project.CommandsOf(machine)).Concat(JsonTypes.Check(project, machine))
-                        .Concat(QueryRules.Check(project, machine))
+                    CommandRules.Check(project.CommandsOf(machine)).Concat(QueryRules.Check(project, machine))
                         .Concat(IdentityRules.Check(project.CommandsOf(machine))),
                     machine.IsGenerated ? DiagnosticSeverity.Error : DiagnosticSeverity.Warning);
             }
@@ -59,14 +58,12 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
                 context.ReportDiagnostic(misuse);
             }
 
-            if (name is "QueryAsync" or "Json"
+            if (name is "QueryAsync"
                 && context.SemanticModel.GetOperation(context.Node, context.CancellationToken)
                     is IInvocationOperation call
-                && call.TargetMethod.ContainingType.FullName()
-                    is "CoreEngine.Group" or "CoreEngine.TypedGroup" or "CoreEngine.Serializers")
+                && call.TargetMethod.ContainingType.FullName() is "CoreEngine.Group" or "CoreEngine.TypedGroup")
             {
-                Report(context.ReportDiagnostic, name, callee.GetLocation(), () =>
-                    name is "Json" ? JsonTypes.Check(project, call) : QueryRules.Check(project, call));
+                Report(context.ReportDiagnostic, name, callee.GetLocation(), () => QueryRules.Check(project, call));
             }
         }
 

@@ -36,7 +36,6 @@ internal enum LogEvent
     MembershipWaiting = 2010,
     LayoutRefused = 2011,
     VoterDemoted = 2012,
-    FieldsUnchecked = 2013,
     ReplayUnchecked = 2014,
     AlarmFailing = 2015,
     FaultToleranceLost = 2020,

@@ -10,10 +10,10 @@ using CoreEngine.Recipes.Transactions;
 
 namespace CoreEngine.Recipes;
 
-/// <summary>Reads and writes a store's values through a serializer, such as <see cref="Serializers.Json{T}"/>.
+/// <summary>Reads and writes a store's values through a serializer, such as <see cref="Serializers.For{T}"/>.
 /// </summary>
 /// <remarks>Each call has the guarantees and errors of the call on bytes, and throws what the serializer throws.
-/// JSON values get the checks of <see cref="Serializers.Whole{T}"/>.</remarks>
+/// </remarks>
 [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]
 public static class TypedStore
 {
@@ -86,15 +86,15 @@ public static class TypedStore
         snapshot.ScanAsync(range, limit, cancellationToken).Select(ReaderOf(serializer));
 
     private static async ValueTask<T?> ReadAsync<T>(ValueTask<byte[]?> read, ISerializer<T> serializer) =>
-        await read.ConfigureAwait(false) is { } bytes ? Serializers.Whole(serializer).Deserialize(bytes) : default;
+        await read.ConfigureAwait(false) is { } bytes ? serializer.Deserialize(bytes) : default;
 
     private static Func<KeyValuePair<StoreKey, byte[]>, KeyValuePair<StoreKey, T>> ReaderOf<T>(ISerializer<T> values) =>
-        item => new(item.Key, Serializers.Whole(values).Deserialize(item.Value));
+        item => new(item.Key, values.Deserialize(item.Value));
 
     private static ReadOnlySpan<byte> Write<T>(T value, ISerializer<T> serializer)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        Serializers.Whole(serializer).Serialize(value, bytes);
+        serializer.Serialize(value, bytes);
         return bytes.WrittenSpan;
     }
 }

@@ -9,7 +9,6 @@ using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -107,7 +106,7 @@ public sealed class CommitProof
     /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
     /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent.</param>
-    /// <param name="commands">The machine's command serializer, such as <see cref="Serializers.Json"/>.</param>
+    /// <param name="commands">The machine's command serializer, such as <c>Methods.Deposit.Arguments</c>.</param>
     /// <param name="reply">What the replica answered.</param>
     /// <param name="replies">The machine's reply serializer.</param>
     /// <param name="commit">What was proven.</param>
@@ -139,12 +138,11 @@ public sealed class CommitProof
         }
         else if (!ProvenValues.IsCommand(commit.Command.Span, command, commands))
         {
-            error = ProvenValues.ExplainOmission(command, commands, JsonUse.Command)
-                ?? "The proof is for another command.";
+            error = "The proof is for another command.";
         }
         else if (!ProvenValues.IsReply(outcome.Reply.Span, reply, replies))
         {
-            error = ProvenValues.ExplainOmission(reply, replies, JsonUse.Reply) ?? "A quorum signed another reply.";
+            error = "A quorum signed another reply.";
         }
         else
         {

@@ -15,7 +15,7 @@ using Xunit;
 
 // Goal: each mistake gives its warning on its line, and correct code gives none.
 // Method: each file under Cases is compiled with the analyzer. A line that must warn ends in "// ID text", where the
-// text is a part of the message, and "AOT" before the ID limits the warning to NativeAOT. Other lines must not warn.
+// text is a part of the message. Other lines must not warn.
 
 namespace CoreEngine.Analyzers.Tests;
 
@@ -38,8 +38,6 @@ public class AnalyzerTests
     [InlineData("Changes")]
     [InlineData("Order")]
     [InlineData("Queries")]
-    [InlineData("Json")]
-    [InlineData("Json", "PublishAot")]
     [InlineData("Endpoints", "EnableRequestDelegateGenerator")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
@@ -52,7 +50,7 @@ public class AnalyzerTests
         string[] lines = source.Split('\n');
         IEnumerable<string> wrong =
             from number in Enumerable.Range(0, lines.Length)
-            let mark = Regex.Match(lines[number], setting is "" ? @"// (CE\d+) ?(.*)" : @"// (?:AOT )?(CE\d+) ?(.*)")
+            let mark = Regex.Match(lines[number], @"// (CE\d+) ?(.*)")
             let warnings = found[number].Select(each => $"{each.Id} {each.GetMessage(CultureInfo.InvariantCulture)}")
             where warnings.Count() != (mark.Success ? 1 : 0)
                 || !warnings.All(text => Regex.IsMatch(text, $"^{mark.Groups[1]}.*{Regex.Escape($"{mark.Groups[2]}")}"))
@@ -73,7 +71,6 @@ public class AnalyzerTests
     [InlineData("Changes")]
     [InlineData("Order")]
     [InlineData("Queries")]
-    [InlineData("Json")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
     [InlineData("Discards")]
@@ -82,7 +79,7 @@ public class AnalyzerTests
         var random = new Random(1);
         string broken = Regex.Replace(Read($"{name}.txt"), @"\w+", word => random.Next(25) == 0 ? "" : word.Value);
         Assert.DoesNotContain(
-            await AnalyzeAsync(broken, "PublishAot", compiles: false), it => it.Id is "CE1000" or "AD0001");
+            await AnalyzeAsync(broken, "", compiles: false), it => it.Id is "CE1000" or "AD0001");
     }
 
     [Fact]

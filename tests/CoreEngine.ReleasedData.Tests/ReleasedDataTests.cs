@@ -41,7 +41,7 @@ public sealed class ReleasedDataTests(SampleProcess program) : IClassFixture<Sam
     [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed sql-scripts documents replay recipes signed-raft hotstuff")]
     [MemberData(nameof(Archives), "versions transactions web-farm zones raised-shards healed")]
-    [MemberData(nameof(Archives), "packed-names tags-and-limits classes spare-copy")]
+    [MemberData(nameof(Archives), "packed-names tags-and-limits classes spare-copy json-formats")]
     public Task A_crashed_application_opens_with_the_same_state(string archive) =>
         CheckAsync(archive, static () => { });
 
@@ -63,6 +63,7 @@ public sealed class ReleasedDataTests(SampleProcess program) : IClassFixture<Sam
     [FakeTimeTheory]
     [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards packed-names classes")]
+    [MemberData(nameof(Archives), "json-formats")]
     public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, DeleteData);
 
     [FakeTimeTheory]

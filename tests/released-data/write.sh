@@ -8,7 +8,7 @@ name=${1:?name the commit of the release}
 tree=$(cd "${2:?name the checkout of the release}" && pwd)
 shift 2
 [ $# != 0 ] || set -- log snapshot typed sql-scripts documents replay recipes signed-raft hotstuff \
-    versions transactions web-farm zones raised-shards healed packed-names tags-and-limits classes spare-copy
+    versions transactions web-farm zones raised-shards healed packed-names tags-and-limits classes spare-copy json-formats
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -16,6 +16,10 @@ trap 'rm -rf "$work"' EXIT
 sqlite=$(sed -n 's/.*"Microsoft.Data.Sqlite" Version="\([^"]*\)".*/\1/p' "$tree/Directory.Packages.props")
 mkdir "$work/src"
 cp "$here"/../CoreEngine.ReleasedData.Tests/Samples/*.cs "$here/../../src/CoreEngine.Lab/Cluster/FreePorts.cs" "$work/src"
+# Releases up to 0.6.0 wrote these samples with JSON contexts.
+if grep -qs 'class JsonFormat<' "$tree/src/CoreEngine/Typed/JsonFormat.cs"; then
+    cp "$here"/json-contexts/*.cs "$work/src"
+fi
 cat >"$work/src/Samples.csproj" <<PROJECT
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
@@ -52,7 +56,7 @@ for sample in "$@"; do
     esac
     run_at "$written" write "$sample" "$data"
     case $sample in
-        typed | documents | recipes | versions | transactions | raised-shards | packed-names | classes)
+        typed | documents | recipes | versions | transactions | raised-shards | packed-names | classes | json-formats)
             cp -R "$data" "$data.copy"
             run_at "$backed_up" back-up "$sample" "$data.copy"
             cp "$data.copy/backup" "$data"

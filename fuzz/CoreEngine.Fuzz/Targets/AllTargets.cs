@@ -27,7 +27,6 @@ internal static class AllTargets
         HotStuffCoreTarget.Create(),
         HotStuffPeerTarget.Target,
         ShapeTarget.Target,
-        StateLinksTarget.Target,
         BackupTarget.Target,
         ContextTarget.Target,
         OutboxFeedTarget.Target,

@@ -1,9 +1,8 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
-using System.Text.Json.Serialization;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Fuzz.Targets;
 
@@ -11,7 +10,7 @@ namespace CoreEngine.Fuzz.Targets;
 /// </summary>
 internal static partial class ShapeTarget
 {
-    private static readonly JsonFormat<Command> Format = new(Context.Default);
+    private static readonly CodecFormat<Command> Format = new((Codec<Command>)Command.Serializer, JsonUse.Command);
     private static readonly Order Sample = new(7, [1, 2], new() { [DayOfWeek.Friday] = new Order(1, [], []) });
 
     internal static Target Target { get; } = new("command-shape", Fit, [Format.Shape]);
@@ -34,12 +33,9 @@ internal static partial class ShapeTarget
         return Shape.Parse(shape) is not null;
     }
 
-    [JsonDerivedType(typeof(Order), "order")]
-    internal abstract record Command;
+    [Replicated]
+    internal abstract partial record Command;
 
     internal sealed record Order(long Id, List<int> Lines, Dictionary<DayOfWeek, Command> Later, string? Note = null)
         : Command;
-
-    [JsonSerializable(typeof(Command))]
-    internal sealed partial class Context : JsonSerializerContext;
 }

@@ -87,7 +87,8 @@ internal sealed class ClassWriter(Unit unit)
             ? []
             : [$"model.AddState(this, {_codecs.Objects.OfFields(_type, _type, isMachine: true)});"];
         _ = unit.Require(unit.Writes is "null" || unit.Reads is not "null", _type, "also needs ReadsWith.");
-        members.Add(
+        members.Insert(
+            0,
             $"model.Configure({Code.Of(unit.KeepsJsonFormat)}, {Code.Of(unit.RestoresCopies)}, {unit.Reads}, "
             + $"{unit.Writes});");
         members.AddRange(methods.Select(static it => it.IsAlarm

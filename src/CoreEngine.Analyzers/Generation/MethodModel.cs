@@ -63,6 +63,11 @@ internal sealed class MethodModel(IMethodSymbol method)
     {
         string arguments = $"{Code.Of(unit.Type)}.Methods.{method.Name}Arguments";
         string codec = codecs.Objects.DeclareStruct(arguments, out _);
+        if (unit.KeepsJsonFormat)
+        {
+            codecs.AddStatement($"{Code.Model}.AllowRepeats({codec});");
+        }
+
         foreach (IParameterSymbol parameter in Parameters)
         {
             string name = PropertyOf(parameter);

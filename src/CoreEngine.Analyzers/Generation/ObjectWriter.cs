@@ -63,6 +63,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         if (unit.KeepsJsonFormat && !isMachine)
         {
             AddComputed(type, codec, fields);
+            codecs.AddStatement($"{Code.Model}.AllowRepeats({codec});");
         }
 
         AddCases(type, codec, member);

@@ -4,7 +4,6 @@ using CoreEngine.Clients.Wire;
 using CoreEngine.Model;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
-using CoreEngine.Typed.Json;
 using Google.Protobuf;
 
 namespace CoreEngine.Clients.Calling;

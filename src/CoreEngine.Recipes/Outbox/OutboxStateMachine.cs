@@ -2,7 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using System.Text.Json.Serialization;
+using CoreEngine.Generated;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -23,24 +23,10 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <summary>The limits of the command that is being applied; null outside Apply.</summary>
     private OutboxLimits? _limits;
 
-    /// <summary>Uses source-generated JSON.</summary>
-    /// <param name="initial">The state before the first command.</param>
-    /// <param name="json">A context that covers the state, command and reply types.</param>
+    /// <summary>Takes the state before the first command, and a serializer for each type.</summary>
     /// <param name="limits">Bounds the backlog. Each command carries its proposer's limits, so they can change from one
     /// deployment to the next.</param>
-    /// <exception cref="ArgumentException">The limits are invalid, or a type is missing or has fields that JSON would
-    /// skip.</exception>
-    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
-    protected OutboxStateMachine(TState initial, JsonSerializerContext json, OutboxLimits? limits = null)
-        : this(
-            initial, Serializers.Json<TState>(json), Serializers.Json<TCommand>(json), Serializers.Json<TReply>(json),
-            limits)
-    {
-    }
-
-    /// <summary>Uses other serializers.</summary>
     /// <exception cref="ArgumentException">The limits are invalid.</exception>
-    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
     protected OutboxStateMachine(
         TState initial,
         ISerializer<TState> states,
@@ -84,6 +70,8 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
 
     /// <inheritdoc/>
     protected sealed override ulong StateHash => ApplicationHash ^ Backlog.Digest;
+
+    private protected FormerState? FormerState { get; init; }
 
     private EffectBacklog Backlog => base.State.Backlog;
 
@@ -151,6 +139,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         }
 
         TState before = State;
+        FormerState?.Save();
         try
         {
             _limits = limits;
@@ -161,6 +150,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         catch (CommandRejectedException)
         {
             State = before;
+            FormerState?.Restore();
             throw;
         }
         finally
@@ -187,7 +177,8 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             return OutboxLimits.Overflow with { MaxKeyPercent = 100 };
         }
 
-        bool isImmutable = !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string;
+        bool isImmutable = !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string
+            || FormerState is { IsPlainValue: true };
         return isImmutable ? OutboxLimits.Overflow : limits;
     }
 }

@@ -24,6 +24,7 @@ public abstract class ReplicatedOutbox : OutboxStateMachine<object, Invocation, 
         (_model, State) = (model, this);
         model.Attach(this, static command => new(command));
         DescribeMembers(model);
+        FormerState = model.FormerState;
     }
 
     /// <inheritdoc cref="ReplicatedClass.DescribeMembers"/>

@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.Text.Json;
 using CoreEngine.Typed.Codecs;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Generated;
 
@@ -58,7 +57,7 @@ internal sealed class CommandsCodec(List<ICommand> commands) : Codec<Invocation>
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull)
     {
-        Shape shape = Unnamed?.Describe(shapes) ?? new(Shape.Object, typeof(Invocation));
+        Shape shape = Unnamed?.Describe(shapes) ?? new(Shape.Object) { IsNullable = true };
         foreach (ICommand command in commands.FindAll(static it => it.Name is not ""))
         {
             (shape.Discriminator, shape.Cases[command.Name]) = (Discriminator.Name, command.Describe(shapes));

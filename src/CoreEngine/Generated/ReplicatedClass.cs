@@ -7,7 +7,7 @@ using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Generated;
 
@@ -33,7 +33,7 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
         : base(model.Commands, model.Replies)
     {
         _apply = (command, context) => model.Apply(command, context);
-        _snapshots = new(model.States, this) { Warn = LogWarning };
+        _snapshots = new(model.States) { Warn = LogWarning };
         model.Attach(this, static command => command);
         DescribeMembers(model);
     }

@@ -6,7 +6,6 @@ using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Generated;
 

@@ -79,6 +79,9 @@ public sealed partial class ReplicatedModel
         ((ObjectCodec<TOwner>)owner).Computed.Add(
             new FieldCodec<TOwner, T>(name, name, (Codec<T>)value, get, static (it, _) => it, null));
 
+    /// <summary>Lets a result of <see cref="Object"/> read a member twice, as a JSON context did.</summary>
+    public static void AllowRepeats<T>(ISerializer<T> owner) => ((ObjectCodec<T>)owner).AllowsRepeats = true;
+
     /// <summary>Adds the field that keeps the unknown members of a store's value.</summary>
     public static void AddExtensionData<TOwner>(
         ISerializer<TOwner> owner,

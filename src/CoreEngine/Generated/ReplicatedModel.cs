@@ -2,13 +2,11 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.ComponentModel;
-using System.Text.Json.Serialization.Metadata;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Generated;
 
@@ -48,6 +46,9 @@ public sealed partial class ReplicatedModel
 
     internal AppliedSignal Applied { get; } = new();
 
+    /// <summary>Null unless one field has taken over the whole state of a JSON context.</summary>
+    internal FormerState? FormerState { get; private set; }
+
     /// <summary>Joins the model to its state machine.</summary>
     /// <param name="wrap">Makes the base class's command.</param>
     public void Attach<TCommand>(TypedStateMachine<TCommand, Invocation> machine, Func<Invocation, TCommand> wrap)
@@ -56,7 +57,7 @@ public sealed partial class ReplicatedModel
         machine.Methods = this;
     }
 
-    /// <summary>Passes on the settings of <see cref="ReplicatedAttribute"/>.</summary>
+    /// <summary>Passes on the settings of <see cref="ReplicatedAttribute"/>, before any member is added.</summary>
     public void Configure(
         bool keepsJsonFormat,
         bool restoresCopies,
@@ -69,11 +70,20 @@ public sealed partial class ReplicatedModel
 
     /// <summary>Declares the fields as the state.</summary>
     public void AddState<TMachine>(TMachine machine, ISerializer<TMachine> fields)
-        where TMachine : class => _state = new(() => new FieldState<TMachine>(machine, (ObjectCodec<TMachine>)fields)
+        where TMachine : class
+    {
+        var codec = (ObjectCodec<TMachine>)fields;
+        _state = new(() => new FieldState<TMachine>(machine, codec)
         {
             Form = new(_calls.Form.Reads, typeof(TMachine)),
             RestoresCopies = _restoresCopies,
         });
+        if (_calls.UseBeforeStrictMode == JsonUse.OldCommand && codec.Fields is [{ Name: "" } only])
+        {
+            TMachine saved = codec.CopyFields(machine);
+            FormerState = new(() => only.Move(machine, saved), () => only.Move(saved, machine), only.IsPlainValue);
+        }
+    }
 
     /// <summary>Declares a command or a query.</summary>
     public void AddMethod<TArguments, TResult>(ReplicatedMethod<TArguments, TResult> method)
@@ -141,8 +151,6 @@ public sealed partial class ReplicatedModel
     /// <summary>The engine uses only one variant of these, which the derived class supplies.</summary>
     private abstract class VariantFormat<T> : IJsonFormat<T>
     {
-        public JsonTypeInfo? Type => null;
-
         public byte[] Shape => [];
 
         public void Serialize(T value, IBufferWriter<byte> writer) => throw Misuse();
@@ -153,7 +161,7 @@ public sealed partial class ReplicatedModel
 
         public virtual ISerializer<T> ForReplies(Func<ApplyRules> rules) => throw Misuse();
 
-        public virtual Lazy<IStateJson> ForState(object? initial) => throw Misuse();
+        public virtual IStateJson ForState() => throw Misuse();
 
         private static NotSupportedException Misuse() =>
             new("This serializer is only for the constructor of a typed state machine.");
@@ -168,6 +176,11 @@ public sealed partial class ReplicatedModel
 
     private sealed class StateFormat(ReplicatedModel model) : VariantFormat<object>
     {
-        public override Lazy<IStateJson> ForState(object? initial) => new(() => model._state!.Value);
+        public override IStateJson ForState() => model._state!.Value;
     }
 }
+
+/// <summary>A field that was a generic state machine's State. An outbox undoes an assignment to it as it did then, so
+/// that the old log replays to the same state and effects.</summary>
+/// <param name="IsPlainValue">Only an assignment can change it.</param>
+internal sealed record FormerState(Action Save, Action Restore, bool IsPlainValue);

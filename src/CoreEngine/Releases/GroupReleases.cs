@@ -41,7 +41,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _skipped = skipped;
         Gate = machine.Attach(
             text => group.Report(LogEvent.CommandFailed, text), _skipped.TrySkip, group.Options.ProposalsMax);
-        machine.WarnOfUncheckedFields(text => group.Report(LogEvent.FieldsUnchecked, text));
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose, AcceptsSecret);
         _comparison = new StateComparison(group, _outbox, replay);

@@ -8,7 +8,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Releases;
 
@@ -20,7 +20,7 @@ internal sealed class ReleaseNegotiation(
 {
     private readonly ShardContext _shard = group.Shard;
     private readonly Release _own = Describe(group, machine, gate);
-    private readonly Shape? _shape = gate.Structure;
+    private readonly Shape? _shape = Shape.Parse(gate.Shape);
 
     /// <summary>An announcement up to this index is from an earlier start, or precedes a rebuild.</summary>
     private ulong _announceAfter = group.Suffix.LastIndex;

@@ -4,7 +4,6 @@ using System.Collections.ObjectModel;
 using System.Data.Common;
 using System.IO.Pipelines;
 using System.Linq;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
@@ -33,15 +32,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     /// <summary>Whether the connection was reset after the last open, restore or lenient batch.</summary>
     private bool _isReset;
 
-    /// <summary>Uses source-generated JSON.</summary>
-    /// <param name="connect">Creates a new connection to the file on each call.</param>
-    /// <param name="json">A context that covers the command and reply types.</param>
-    protected SqliteStateMachine(Func<DbConnection> connect, JsonSerializerContext json)
-        : this(connect, new JsonFormat<TCommand>(json), new JsonFormat<TReply>(json))
-    {
-    }
-
-    /// <summary>Uses other serializers.</summary>
+    /// <summary>Takes a function that creates a new connection to the file, and a serializer for each type.</summary>
     protected SqliteStateMachine(
         Func<DbConnection> connect, ISerializer<TCommand> commands, ISerializer<TReply> replies)
         : base(commands, replies)

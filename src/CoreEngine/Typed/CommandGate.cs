@@ -6,7 +6,6 @@ using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
 
@@ -33,9 +32,6 @@ internal abstract class CommandGate(int waitingMax)
 
     /// <summary>See <see cref="ICommandFormat{T}.Shape"/>.</summary>
     internal abstract byte[] Shape { get; }
-
-    /// <summary>The same with a JSON context's types, whose enums read numbers even if they write names.</summary>
-    internal abstract Shape? Structure { get; }
 
     /// <summary>Why this release would misread the commands of a member, or null.</summary>
     internal string? Misreading { get; set; }
@@ -133,10 +129,6 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     internal ISerializer<T> Reader { get; } = StrictOf(lenient, CommandReaders.Any);
 
     internal override byte[] Shape => (lenient as ICommandFormat<T>)?.Shape ?? [];
-
-    internal override Shape? Structure => lenient is IJsonFormat<T> { Type: { } type }
-        ? JsonContract.For(type, JsonUse.Command).Shape
-        : Json.Shape.Parse(Shape);
 
     internal override void SetReaders(CommandReaders readers)
     {

@@ -33,8 +33,6 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>Joins the state machine to its group, before any other call.</summary>
     CommandGate Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax);
 
-    void WarnOfUncheckedFields(Action<string> warn);
-
     /// <summary>On the state machine's thread. Null if the application supplies its own snapshots.</summary>
     IComparableState? CaptureComparable();
 

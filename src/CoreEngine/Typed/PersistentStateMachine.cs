@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
@@ -15,13 +14,7 @@ namespace CoreEngine;
 public abstract class PersistentStateMachine<TCommand, TReply>
     : TypedStateMachine<TCommand, TReply>, IPersistentStateMachine
 {
-    /// <summary>Uses source-generated JSON. The context must cover the command and reply types.</summary>
-    protected PersistentStateMachine(JsonSerializerContext json)
-        : base(new JsonFormat<TCommand>(json), new JsonFormat<TReply>(json))
-    {
-    }
-
-    /// <summary>Uses other serializers.</summary>
+    /// <summary>Takes a serializer for each type.</summary>
     protected PersistentStateMachine(ISerializer<TCommand> commands, ISerializer<TReply> replies)
         : base(commands, replies)
     {

@@ -3,11 +3,10 @@ using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Text.Json.Nodes;
-using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine;
 
@@ -20,27 +19,17 @@ namespace CoreEngine;
 public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine
 {
     private readonly Func<TCommand, CommandContext, TReply> _apply;
-    private readonly ISerializer<TState> _states;
     private readonly StateSnapshots<TState> _snapshots;
 
-    /// <summary>Uses source-generated JSON.</summary>
-    /// <param name="initial">The state before the first command.</param>
-    /// <param name="json">A context that covers the state, command and reply types.</param>
-    /// <exception cref="ArgumentException">A type is missing, or has fields that JSON would skip.</exception>
-    protected StateMachine(TState initial, JsonSerializerContext json)
-        : this(initial, new JsonFormat<TState>(json), new JsonFormat<TCommand>(json), new JsonFormat<TReply>(json))
-    {
-    }
-
-    /// <summary>Uses other serializers.</summary>
+    /// <summary>Takes the state before the first command, and a serializer for each type.</summary>
     protected StateMachine(
         TState initial, ISerializer<TState> states, ISerializer<TCommand> commands, ISerializer<TReply> replies)
         : base(commands, replies)
     {
         ArgumentNullException.ThrowIfNull(states);
         State = initial;
-        (_states, _apply) = (states, Apply);
-        _snapshots = new(states, initial) { Warn = LogWarning };
+        _apply = Apply;
+        _snapshots = new(states) { Warn = LogWarning };
     }
 
     /// <summary>The whole replicated state. Use it only in <see cref="Apply"/> and in queries.</summary>
@@ -56,7 +45,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// replicas compare only which commands they rejected.</summary>
     protected virtual ulong StateHash => 0;
 
-    /// <summary>Converts the JSON of snapshots that earlier releases wrote. Only ever append to the list.</summary>
+    /// <summary>Converts the JSON of a replicated class's earlier snapshots. Only ever append to the list.</summary>
     /// <remarks>A snapshot records how many migrations it has had, and restoring it runs the rest in order. Each must
     /// be deterministic. A release refuses a snapshot that has had more migrations than it has.</remarks>
     protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
@@ -90,12 +79,6 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     protected virtual bool FreesMemory(TCommand command) => false;
 
     private protected override bool MayGrow(TCommand command) => !FreesMemory(command);
-
-    private protected override void WarnOfUncheckedFields(Action<string> warn)
-    {
-        base.WarnOfUncheckedFields(warn);
-        NativeAotWarning.Log(_states, warn);
-    }
 
     private protected override void RecordInitialState() => _snapshots.Prepare();
 }

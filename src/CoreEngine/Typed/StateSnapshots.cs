@@ -5,20 +5,19 @@ using System.Collections.Generic;
 using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
-using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
-using CoreEngine.Typed.Json;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Typed;
 
 /// <summary>Captures and restores an in-memory state.</summary>
 /// <remarks>A snapshot is a tag, the state's length, the rejection digest and the state. TSM2 has the number of
-/// migrations, the shape's length and the shape before the state. If there are <see cref="StateLinks"/>, the tag TSML,
-/// their length and their text follow, which older releases do not read. A tab ends those of each JSON value.</remarks>
-internal sealed class StateSnapshots<TState>
+/// migrations, the shape's length and the shape before the state. A JSON context could append the tag TSML, a length
+/// and a list of the members that shared an array.</remarks>
+internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
 {
     private const int HeaderBytes = 16;
     private const int ExtensionBytes = 8;
@@ -29,30 +28,16 @@ internal sealed class StateSnapshots<TState>
     /// </summary>
     private const int HashOfBytes = 0x80;
 
-    private readonly ISerializer<TState> _serializer;
-    private readonly IJsonFormat<TState>? _format;
-    private readonly Lazy<IStateJson>? _json;
-
-    /// <summary>The initial value of the part that is JSON.</summary>
-    private object? _initial;
+    private readonly ISerializer<TState> _serializer = states;
+    private readonly IJsonFormat<TState>? _format = states as IJsonFormat<TState>;
     private int _lastBytes;
-
-    internal StateSnapshots(ISerializer<TState> serializer, TState initial)
-    {
-        (_serializer, _format) = (serializer, serializer as IJsonFormat<TState>);
-        if (_format is not null)
-        {
-            _format.With((value, _) => _initial = value, _ => null).Serialize(initial, new ArrayBufferWriter<byte>());
-            _json = _format.ForState(_initial);
-        }
-    }
 
     internal Action<string>? Warn { get; init; }
 
     /// <inheritdoc cref="IReleasedMachine.HasRestoredOwnLayout"/>
     internal bool HasReadOwnLayout { get; private set; }
 
-    private IStateJson? Json => _json?.Value;
+    private IStateJson? Json => _format?.ForState();
 
     /// <summary>A replicated class has its initial state only after its own constructor has run.</summary>
     internal void Prepare() => _ = Json;
@@ -60,7 +45,7 @@ internal sealed class StateSnapshots<TState>
     /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
     internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0)
     {
-        object? frozen = _format is { Type: null } ? Json!.Freeze(state) : Immutability.IsProven(state) ? state : null;
+        object? frozen = Json is { } json ? json.Freeze(state) : Immutability.IsProven(state) ? state : null;
         return frozen is null
             ? Serialize(state, digest, rules, migrations)
             : new DeferredView(() => Serialize((TState)frozen, digest, rules, migrations));
@@ -95,43 +80,42 @@ internal sealed class StateSnapshots<TState>
                 $"The snapshot has had {done} state migrations, and this release has {migrations.Count}. "
                 + (done > migrations.Count
                     ? "Run a release that has them all, and never remove one from StateMigrations."
-                    : "StateMigrations needs a JSON context. Convert old state in your serializer instead."));
+                    : "StateMigrations needs a replicated class. Convert old state in your serializer instead."));
         }
 
         byte[] shape = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(more.AsSpan(4))).ConfigureAwait(false);
         byte[] state = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4))).ConfigureAwait(false);
         HasReadOwnLayout = done == migrations.Count && Json?.IsOwn(shape) == true;
-        Func<string> next = Split(await ReadLinksAsync(reader, stream, cancellationToken).ConfigureAwait(false));
-        object? Restore(ReadOnlySpan<byte> json) => Json!.Restore(json, shape, [.. migrations.Skip(done)], next());
-        ISerializer<TState> serializer = _format?.With((_, _) => { }, Restore) ?? _serializer;
-        return (serializer.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
+        bool hasLinks = await SkipLinksAsync(reader, stream, cancellationToken).ConfigureAwait(false);
+        object? Restore(ReadOnlySpan<byte> json) => Json!.Restore(json, shape, [.. migrations.Skip(done)], hasLinks);
+        if (hasLinks && Json is null)
+        {
+            throw new InvalidDataException(
+                "The snapshot has members that share an array or a JSON node, which this serializer would separate. "
+                + "Open it in a replicated class with RestoresCopies.");
+        }
+
+        ISerializer<TState> reading = _format?.With((_, _) => { }, Restore) ?? _serializer;
+        return (reading.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
     }
 
     /// <summary>Leaves other bytes unread: a state machine that wraps this one may have appended them.</summary>
-    private static async Task<byte[]> ReadLinksAsync(PipeReader reader, Stream stream, CancellationToken token)
+    private static async Task<bool> SkipLinksAsync(PipeReader reader, Stream stream, CancellationToken token)
     {
         ReadOnlySequence<byte> rest =
             (await reader.ReadAtLeastAsync(LinksHeaderBytes, token).ConfigureAwait(false)).Buffer;
         byte[] header = rest.Length < LinksHeaderBytes ? [] : rest.Slice(0, LinksHeaderBytes).ToArray();
         bool hasLinks = header.AsSpan().StartsWith("TSML"u8);
         reader.AdvanceTo(rest.GetPosition(hasLinks ? LinksHeaderBytes : 0));
-        var links = new ArrayBufferWriter<byte>();
+        byte[] chunk = new byte[hasLinks ? ChunkBytes : 0];
         for (long left = hasLinks ? BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4)) : 0; left > 0;)
         {
             int length = (int)long.Min(left, ChunkBytes);
-            int read = await stream.ReadAsync(links.GetMemory(length)[..length], token).ConfigureAwait(false);
-            links.Advance(read > 0 ? read : throw new InvalidDataException("The snapshot ends inside its links."));
-            left -= read;
+            int read = await stream.ReadAsync(chunk.AsMemory(0, length), token).ConfigureAwait(false);
+            left -= read > 0 ? read : throw new InvalidDataException("The snapshot ends inside its links.");
         }
 
-        return links.WrittenSpan.ToArray();
-    }
-
-    /// <summary>The result gives the links of the next JSON value. An outer format may have several.</summary>
-    private static Func<string> Split(byte[] links)
-    {
-        Queue<string> rest = new(Encoding.UTF8.GetString(links).Split('\t'));
-        return () => rest.TryDequeue(out string? next) ? next : "";
+        return hasLinks;
     }
 
     private View Serialize(TState state, ulong digest, ApplyRules rules, int migrations)
@@ -140,33 +124,16 @@ internal sealed class StateSnapshots<TState>
         bool isOld = migrations == 0 && (!rules.IsStrict || Json is null);
         var bytes = new StateBuffer((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
         string? loss = null;
-        List<string> links = [];
-        void Write(object? value, IBufferWriter<byte> writer)
-        {
-            string? found = Json!.Write(value, writer, isOld, out string shared);
-            loss ??= found;
-            links.Add(shared);
-        }
-
-        (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
+        (_format?.With((value, writer) => loss = Json!.Write(value, writer), _ => null) ?? _serializer)
+            .Serialize(state, bytes);
         _lastBytes = bytes.Length;
-        if (loss is not null && _format is { Type: null })
+        if (loss is not null)
         {
             // A comparison comes within minutes, but the first snapshot may take months.
             Warn?.Invoke($"cannot take a snapshot of this state: {loss}");
         }
 
-        byte[] text = Encoding.UTF8.GetBytes(string.Join('\t', links).TrimEnd());
-        if (isOld && rules.SignsSnapshots && text is not [])
-        {
-            // Before strict mode, a replica stops if a quorum signs other bytes than its own.
-            text = [];
-            Warn?.Invoke(
-                "this snapshot restores copies of shared arrays and JSON nodes, and defaults for null fields, as in "
-                + "0.2.0. Upgrade and start all members");
-        }
-
-        return new View(this, bytes.Finish(), text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+        return new View(this, bytes.Finish(), digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
     }
 
     private sealed class DeferredView(Func<View> serialize) : IComparableState
@@ -177,9 +144,9 @@ internal sealed class StateSnapshots<TState>
         public StateSummary Hash(CancellationToken cancellationToken) => serialize().Hash(cancellationToken);
     }
 
-    /// <param name="loss">What the inspection found. It fails the snapshot, but not a comparison.</param>
+    /// <param name="loss">What the JSON lacks. It fails the snapshot, but not a comparison.</param>
     private sealed class View(
-        StateSnapshots<TState> owner, ReadOnlyMemory<byte> state, byte[] links, ulong digest, int migrations,
+        StateSnapshots<TState> owner, ReadOnlyMemory<byte> state, ulong digest, int migrations,
         bool isOld, bool needsEqualBytes, string? loss) : IComparableState
     {
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
@@ -198,13 +165,6 @@ internal sealed class StateSnapshots<TState>
                 _ = await writer.WriteAsync(rest[..length], cancellationToken).ConfigureAwait(false);
                 rest = rest[length..];
             }
-
-            if (links is not [])
-            {
-                byte[] trailer = [.. "TSML"u8, 0, 0, 0, 0, .. links];
-                BinaryPrimitives.WriteInt32LittleEndian(trailer.AsSpan(4), links.Length);
-                _ = await writer.WriteAsync(trailer, cancellationToken).ConfigureAwait(false);
-            }
         }
 
         public StateSummary Hash(CancellationToken cancellationToken)
@@ -220,26 +180,24 @@ internal sealed class StateSnapshots<TState>
             ISerializer<TState> hasher = owner._format!.With((_, _) => { }, bytes =>
             {
                 hash = unchecked(hash + tree.Hash(bytes, json.Shape));
-                return owner._initial;
+                return null;
             });
             var outer = new ArrayBufferWriter<byte>();
             hasher.Serialize(hasher.Deserialize(state.Span), outer);
             return new(
                 JsonTree.Mix(hash, JsonTree.Hash(outer.WrittenSpan)), state.Length,
                 migrations ^ (int)(json.Defaults >> 41 << 8),
-                tree.IsConclusive && loss is null && !json.KeepsReferences);
+                tree.IsConclusive && loss is null);
         }
 
         /// <summary>The log is trimmed after a snapshot, so whatever cannot be read back would be lost for good.
         /// </summary>
         private ReadOnlyMemory<byte> ReadBack()
         {
-            Func<string> next = Split(links);
             int capacity = JsonTree.CapacityFor(state.Span);
-            ArrayBufferWriter<byte>? unsorted = null;
             ISerializer<TState> serializer = owner._format?.With(
-                (value, output) => owner.Json!.WriteSorted(value, output, unsorted ??= new(capacity)),
-                json => owner.Json!.ReadBack(json, next(), isOld)) ?? owner._serializer;
+                (value, output) => owner.Json!.WriteSorted(value, output, capacity), owner.Json!.ReadBack)
+                ?? owner._serializer;
             TState copy = serializer.Deserialize(state.Span);
             if (owner.Json is not null && (isOld || !needsEqualBytes))
             {

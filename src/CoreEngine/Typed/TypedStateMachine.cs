@@ -5,7 +5,7 @@ using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine;
 
@@ -117,8 +117,6 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         VerifyRelease();
     }
 
-    void IReleasedMachine.WarnOfUncheckedFields(Action<string> warn) => WarnOfUncheckedFields(warn);
-
     void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
 
     IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
@@ -136,12 +134,6 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     private protected virtual IComparableState? CaptureComparable() =>
         ((IStateMachine)this).Capture() as IComparableState;
-
-    private protected virtual void WarnOfUncheckedFields(Action<string> warn)
-    {
-        NativeAotWarning.Log(CommandSerializer, warn);
-        NativeAotWarning.Log(_replies, warn);
-    }
 
     /// <summary>Before the first command. Repeating the call changes nothing.</summary>
     private protected virtual void RecordInitialState()
@@ -261,7 +253,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private Exception? ReadOld(ReadOnlySpan<byte> bytes, ulong index, out TCommand command, out bool isRejected)
     {
         isRejected = true;
-        if (CommandSerializer is not IJsonFormat<TCommand> { Type: null })
+        if (CommandSerializer is not IJsonFormat<TCommand>)
         {
             return CommandGate<TCommand>.TryRead(CommandSerializer, bytes, out command);
         }

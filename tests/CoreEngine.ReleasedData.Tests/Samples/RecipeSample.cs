@@ -105,7 +105,7 @@ internal sealed class RecipeSample : ISample
 
     private static async Task CheckOutboxAsync(Replica replica, IGroup<Till> till)
     {
-        Console.WriteLine($"outbox: {await QueryAsync(till, static machine => machine.State)} invoices");
+        Console.WriteLine($"outbox: {await QueryAsync(till, static machine => machine.Invoices)} invoices");
         for (int half = 0; half < 2; half++)
         {
             Console.WriteLine($"  key: {await till.ProposeAsync(new Stock { Item = "tea", Amount = 1 }, Key(half))}");
@@ -187,22 +187,6 @@ internal sealed class RecipeSample : ISample
 
     private static IdempotencyKey Key(int half) => new(1, (ulong)half, TimeSpan.FromDays(7));
 
-    private sealed class Till() : OutboxStateMachine<long, ShopCommand, long>(0, ShopJson.Default)
-    {
-        protected override long Apply(ShopCommand command, CommandContext context)
-        {
-            if (command is Stock { Amount: < 0 })
-            {
-                throw new CommandRejectedException("negative");
-            }
-
-            // A basket that is not read as the release read it would change all later invoice numbers.
-            State += 1 + ((command as Basket)?.Discount ?? 0);
-            Emit((command as Stock)?.Item ?? "basket", $"invoice {State}");
-            return State;
-        }
-    }
-
     private sealed class Sink : IEffectSink
     {
         public int MaxConcurrency => 1;
@@ -219,5 +203,21 @@ internal sealed class RecipeSample : ISample
             Delivered.AddRange(batch.Select(static effect => $"{effect.Key}: {effect.Text}"));
             return new(DeliveryResult.Applied);
         }
+    }
+}
+
+internal sealed partial class Till
+{
+    private long Run(ShopCommand command)
+    {
+        if (command is Stock { Amount: < 0 })
+        {
+            throw new CommandRejectedException("negative");
+        }
+
+        // A basket that is not read as the release read it would change all later invoice numbers.
+        Invoices += 1 + ((command as Basket)?.Discount ?? 0);
+        Emit((command as Stock)?.Item ?? "basket", $"invoice {Invoices}");
+        return Invoices;
     }
 }

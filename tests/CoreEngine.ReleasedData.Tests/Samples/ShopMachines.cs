@@ -4,7 +4,7 @@ using System.Globalization;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using Microsoft.Data.Sqlite;
+using System.Threading.Tasks;
 
 namespace CoreEngine.ReleasedData.Tests.Samples;
 
@@ -60,12 +60,29 @@ internal sealed class ShopState
 [JsonSerializable(typeof(long))]
 internal sealed partial class ShopJson : JsonSerializerContext;
 
-internal interface IShop
+internal interface IShop : IStateMachine
 {
     string Describe();
 }
 
-internal sealed class MemoryShop() : StateMachine<ShopState, ShopCommand, ShopReply>(new(), ShopJson.Default), IShop
+/// <summary>Each of the two state machines has typed calls of its own.</summary>
+internal static class ShopCalls
+{
+    internal static ValueTask<CommandResult<ShopReply>> SendAsync(this IGroup<IShop> shop, ShopCommand command) =>
+        shop is IGroup<SqlShop> sql ? sql.ProposeAsync(command) : ((IGroup<MemoryShop>)shop).ProposeAsync(command);
+
+    internal static ValueTask<CommandResult<ShopReply>> SendAsync(
+        this IGroup<IShop> shop, ShopCommand command, IdempotencyKey key) => shop is IGroup<SqlShop> sql
+        ? sql.ProposeAsync(command, key)
+        : ((IGroup<MemoryShop>)shop).ProposeAsync(command, key);
+
+    internal static ValueTask<CommandResult<ShopReply>> SendAsync(
+        this IGroup<IShop> shop, ShopCommand command, Session session) => shop is IGroup<SqlShop> sql
+        ? sql.ProposeAsync(command, session)
+        : ((IGroup<MemoryShop>)shop).ProposeAsync(command, session);
+}
+
+internal sealed partial class MemoryShop : IShop
 {
     public string Describe() => JsonSerializer.Serialize(State, ShopJson.Default.ShopState);
 
@@ -73,7 +90,7 @@ internal sealed class MemoryShop() : StateMachine<ShopState, ShopCommand, ShopRe
         ? $"basket [{string.Join(',', basket.Items)}] discount {basket.Discount}"
         : $"audit at {context.Index} in term {context.Term}, stamp {context.Stamp}";
 
-    protected override ShopReply Apply(ShopCommand command, CommandContext context)
+    private ShopReply Run(ShopCommand command, CommandContext context)
     {
         if (command is not Stock stock)
         {
@@ -87,8 +104,7 @@ internal sealed class MemoryShop() : StateMachine<ShopState, ShopCommand, ShopRe
     }
 }
 
-internal sealed class SqlShop(string database)
-    : SqliteStateMachine<ShopCommand, ShopReply>(() => new SqliteConnection(database), ShopJson.Default), IShop
+internal sealed partial class SqlShop : IShop
 {
     protected override string Schema => """
         CREATE TABLE stock (item TEXT PRIMARY KEY, amount INTEGER NOT NULL CHECK (amount < 100000)) WITHOUT ROWID;
@@ -112,7 +128,7 @@ internal sealed class SqlShop(string database)
             .Select(one => $"\n  {one.Type} {one.Name}{(one.Type is "table" or "view" ? Rows(one.Name) : null)}"));
     }
 
-    protected override ShopReply Apply(ShopCommand command, CommandContext context) => command switch
+    private ShopReply Run(ShopCommand command, CommandContext context) => command switch
     {
         Stock stock => Move(stock),
         Script { IsQuery: true } script => new(Query(script.Sql, static _ => 0).Count, "rows"),

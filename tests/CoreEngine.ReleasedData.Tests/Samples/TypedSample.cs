@@ -10,8 +10,7 @@ using CoreEngine.Model;
 using Microsoft.Data.Sqlite;
 using static CoreEngine.ReleasedData.Tests.Samples.SampleCluster;
 using static CoreEngine.ReleasedData.Tests.Samples.SampleDirectory;
-using Shop = CoreEngine.IGroup<CoreEngine.TypedStateMachine<
-    CoreEngine.ReleasedData.Tests.Samples.ShopCommand, CoreEngine.ReleasedData.Tests.Samples.ShopReply>>;
+using Shop = CoreEngine.IGroup<CoreEngine.ReleasedData.Tests.Samples.IShop>;
 
 namespace CoreEngine.ReleasedData.Tests.Samples;
 
@@ -56,7 +55,7 @@ internal sealed class TypedSample(int size, Func<Replica, GroupOptions> protocol
                 await Task.WhenAll(copies.Select(static copy => SnapshotAsync(copy.Group)));
             }
 
-            Expect(CommandStatus.Applied, (await shop.ProposeAsync(new Audit())).Status);
+            Expect(CommandStatus.Applied, (await shop.SendAsync(new Audit())).Status);
             KeepOldDatabase(replicas[0], shop);
             await WriteHalfAsync(shop, session, 1);
             _ = session.Detach();
@@ -75,11 +74,11 @@ internal sealed class TypedSample(int size, Func<Replica, GroupOptions> protocol
                 ulong.Parse(id, CultureInfo.InvariantCulture), 5 + (ulong)restarts, LongSession);
             await RetryHalfAsync(shop, session, 0);
             await RetryHalfAsync(shop, session, 1);
-            CommandResult<ShopReply> reused = await shop.ProposeAsync(Change("other", 1), Key(0, 0));
+            CommandResult<ShopReply> reused = await shop.SendAsync(Change("other", 1), Key(0, 0));
             Console.WriteLine($"  key with another command: {reused.Status} {reused.Receipt.Refusal.Code}");
-            Print("new in the session", await shop.ProposeAsync(Change("tea", 100), session));
-            Print("new key", await shop.ProposeAsync(Change("new", 1), Key(2, 0)));
-            Print("new rejection", await shop.ProposeAsync(Change("tea", -9999)));
+            Print("new in the session", await shop.SendAsync(Change("tea", 100), session));
+            Print("new key", await shop.SendAsync(Change("new", 1), Key(2, 0)));
+            Print("new rejection", await shop.SendAsync(Change("tea", -9999)));
             _ = session.Detach();
             if (restarts == 1)
             {
@@ -92,21 +91,21 @@ internal sealed class TypedSample(int size, Func<Replica, GroupOptions> protocol
 
     private static async Task WriteHalfAsync(Shop shop, Session session, int half)
     {
-        await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(Change("tea", 10 + half), Key(half, 0)));
-        await ExpectAsync(CommandStatus.Rejected, shop.ProposeAsync(Change("tea", -999), Key(half, 1)));
-        await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(Change("größe", 20 + half), session));
-        await ExpectAsync(CommandStatus.Rejected, shop.ProposeAsync(Change("größe", -999), session));
-        await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(Change("milk", 3)));
-        await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(Change("milk", -3)));
-        await ExpectAsync(CommandStatus.Rejected, shop.ProposeAsync(Change("absent", -1)));
-        await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(Basket.Of("tea", 15)));
-        await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(new Audit()));
+        await ExpectAsync(CommandStatus.Applied, shop.SendAsync(Change("tea", 10 + half), Key(half, 0)));
+        await ExpectAsync(CommandStatus.Rejected, shop.SendAsync(Change("tea", -999), Key(half, 1)));
+        await ExpectAsync(CommandStatus.Applied, shop.SendAsync(Change("größe", 20 + half), session));
+        await ExpectAsync(CommandStatus.Rejected, shop.SendAsync(Change("größe", -999), session));
+        await ExpectAsync(CommandStatus.Applied, shop.SendAsync(Change("milk", 3)));
+        await ExpectAsync(CommandStatus.Applied, shop.SendAsync(Change("milk", -3)));
+        await ExpectAsync(CommandStatus.Rejected, shop.SendAsync(Change("absent", -1)));
+        await ExpectAsync(CommandStatus.Applied, shop.SendAsync(Basket.Of("tea", 15)));
+        await ExpectAsync(CommandStatus.Applied, shop.SendAsync(new Audit()));
         if (shop.Machine is SqlShop)
         {
             // A violated constraint, and a change of the schema.
-            await ExpectAsync(CommandStatus.Rejected, shop.ProposeAsync(Change("tea", 100000)));
+            await ExpectAsync(CommandStatus.Rejected, shop.SendAsync(Change("tea", 100000)));
             var alter = new Script { Sql = $"ALTER TABLE moves ADD COLUMN added{half} DEFAULT {half}" };
-            await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(alter));
+            await ExpectAsync(CommandStatus.Applied, shop.SendAsync(alter));
         }
 
         // Releases after 0.5.0 refuse the entries of which they would lose a member.
@@ -118,8 +117,8 @@ internal sealed class TypedSample(int size, Func<Replica, GroupOptions> protocol
 
     private static async Task RetryHalfAsync(Shop shop, Session session, int half)
     {
-        Print($"key {half}", await shop.ProposeAsync(Change("tea", 10 + half), Key(half, 0)));
-        Print($"rejected key {half}", await shop.ProposeAsync(Change("tea", -999), Key(half, 1)));
+        Print($"key {half}", await shop.SendAsync(Change("tea", 10 + half), Key(half, 0)));
+        Print($"rejected key {half}", await shop.SendAsync(Change("tea", -999), Key(half, 1)));
         Expect(true, (await shop.Group.ProposeAsync("garbage"u8, Key(half, 2))).IsRepeat);
         ulong sequence = 2 * (ulong)half;
         foreach (int amount in new[] { 20 + half, -999 })
@@ -149,7 +148,7 @@ internal sealed class TypedSample(int size, Func<Replica, GroupOptions> protocol
     private static async Task<string> DescribeAsync(Shop[] copies)
     {
         string[] states = await Task.WhenAll(copies.Select(static copy =>
-            QueryAsync(copy.Group.As<IStateMachine>(), static machine => ((IShop)machine).Describe())));
+            QueryAsync(copy, static machine => machine.Describe())));
         Array.ForEach(states, state => Expect(states[0], state));
         return states[0];
     }

@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
-using Microsoft.Data.Sqlite;
 using static CoreEngine.ReleasedData.Tests.Samples.SampleCluster;
 using static CoreEngine.ReleasedData.Tests.Samples.SampleDirectory;
 
@@ -21,15 +20,15 @@ internal sealed class VersionSample : ISample
     {
         for (int version = 0; version <= Latest; version++)
         {
-            foreach (IGroup<TypedStateMachine<long, long>> group in await OpenAsync(replicas[0], version))
+            foreach (IGroup<IPoints> group in await OpenAsync(replicas[0], version))
             {
-                Expect(CommandStatus.Applied, (await group.ProposeAsync(3L)).Status);
+                Expect(CommandStatus.Applied, (await AddAsync(group, 3)).Status);
                 if (version == 1)
                 {
                     await SnapshotAsync(group.Group);
                 }
 
-                Expect(CommandStatus.Applied, (await group.ProposeAsync(4L)).Status);
+                Expect(CommandStatus.Applied, (await AddAsync(group, 4)).Status);
                 Expect(5, group.Group.FeatureLevel);
                 if (version < Latest)
                 {
@@ -42,9 +41,9 @@ internal sealed class VersionSample : ISample
 
     public async Task CheckAsync(IReadOnlyList<Replica> replicas, int restarts)
     {
-        foreach (IGroup<TypedStateMachine<long, long>> group in await OpenAsync(replicas[0], Latest))
+        foreach (IGroup<IPoints> group in await OpenAsync(replicas[0], Latest))
         {
-            Console.WriteLine($"{group.Group.Name}: {await group.ProposeAsync(5L)}");
+            Console.WriteLine($"{group.Group.Name}: {await AddAsync(group, 5)}");
             if (restarts == 1)
             {
                 await SnapshotAsync(group.Group);
@@ -52,14 +51,14 @@ internal sealed class VersionSample : ISample
         }
     }
 
-    private static async Task<IGroup<TypedStateMachine<long, long>>[]> OpenAsync(Replica replica, int version)
+    private static async Task<IGroup<IPoints>[]> OpenAsync(Replica replica, int version)
     {
-        IGroup<TypedStateMachine<long, long>>[] groups =
+        IGroup<IPoints>[] groups =
         [
             await replica.OpenAsync("memory", new Points(version), new() { Group = 1 }),
             await replica.OpenAsync("sql", new SqlPoints(replica.DatabaseOf("sql"), version), new() { Group = 2 }),
         ];
-        foreach (IGroup<TypedStateMachine<long, long>> group in groups)
+        foreach (IGroup<IPoints> group in groups)
         {
             await UntilAsync(async () => version ==
                 await QueryAsync(group.Group.As<IStateMachine>(), _ => group.Machine.ActiveApplicationVersion));
@@ -68,34 +67,39 @@ internal sealed class VersionSample : ISample
         return groups;
     }
 
-    /// <summary>The state is stored multiplied by two for each migration.</summary>
-    private sealed class Points(int version) : StateMachine<long, long, long>(0, ShopJson.Default)
+    private static ValueTask<CommandResult<long>> AddAsync(IGroup<IPoints> group, long amount) =>
+        group is IGroup<Points> memory ? memory.ProposeAsync(amount) : ((IGroup<SqlPoints>)group).ProposeAsync(amount);
+}
+
+internal interface IPoints : IStateMachine
+{
+    int ActiveApplicationVersion { get; }
+}
+
+/// <summary>The state is stored multiplied by two for each migration.</summary>
+internal sealed partial class Points : IPoints
+{
+    protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+        [.. Enumerable.Repeat<Func<JsonNode?, JsonNode?>>(static old => 2 * (long)old!, ApplicationVersion)];
+
+    protected override void OnVersionRaised(int previousVersion, CommandContext context) => State *= 100;
+
+    private long Run(long command, CommandContext context) =>
+        (State += (command * (1 + context.ApplicationVersion)) << ApplicationVersion) >> ApplicationVersion;
+}
+
+internal sealed partial class SqlPoints : IPoints
+{
+    protected override string Schema => "CREATE TABLE points (amount INTEGER NOT NULL)";
+
+    protected override IReadOnlyDictionary<int, string> SchemaMigrations => Enumerable.Range(1, ApplicationVersion)
+        .ToDictionary(
+            static number => number,
+            static number => $"ALTER TABLE points ADD added{number}; UPDATE points SET amount = amount * 100");
+
+    private long Run(long command, CommandContext context)
     {
-        protected override int ApplicationVersion => version;
-
-        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [.. Enumerable.Repeat<Func<JsonNode?, JsonNode?>>(static old => 2 * (long)old!, version)];
-
-        protected override void OnVersionRaised(int previousVersion, CommandContext context) => State *= 100;
-
-        protected override long Apply(long command, CommandContext context) =>
-            (State += (command * (1 + context.ApplicationVersion)) << version) >> version;
-    }
-
-    private sealed class SqlPoints(string database, int version)
-        : SqliteStateMachine<long, long>(() => new SqliteConnection(database), ShopJson.Default)
-    {
-        protected override string Schema => "CREATE TABLE points (amount INTEGER NOT NULL)";
-
-        protected override IReadOnlyDictionary<int, string> SchemaMigrations => Enumerable.Range(1, version)
-            .ToDictionary(
-                static number => number,
-                static number => $"ALTER TABLE points ADD added{number}; UPDATE points SET amount = amount * 100");
-
-        protected override long Apply(long command, CommandContext context)
-        {
-            _ = Execute("INSERT INTO points (amount) VALUES ($1)", command * (1 + context.ApplicationVersion));
-            return Query("SELECT sum(amount) FROM points", static row => row.GetInt64(0))[0];
-        }
+        _ = Execute("INSERT INTO points (amount) VALUES ($1)", command * (1 + context.ApplicationVersion));
+        return Query("SELECT sum(amount) FROM points", static row => row.GetInt64(0))[0];
     }
 }

@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.Text.Json;
 using CoreEngine.Model;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 

@@ -2,10 +2,8 @@ using System;
 using System.Buffers;
 using System.Linq;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using CoreEngine.Apply;
 using CoreEngine.Model;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -15,8 +13,6 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     private bool? _hasKeys;
 
     public byte[] Shape => field ??= Structure.ToBytes();
-
-    public JsonTypeInfo? Type => null;
 
     internal Shape Structure => field ??= codec.Describe(new(use));
 
@@ -67,7 +63,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     /// <param name="sorts">Replicas sign the reply, so hash tables must give equal bytes.</param>
     internal void WriteReply(T value, IBufferWriter<byte> writer, bool sorts)
     {
-        _hasKeys ??= Structure.Reachable().Keys.Any(static it => it.Kind is Json.Shape.Map or Json.Shape.Set);
+        _hasKeys ??= Structure.Reachable().Keys.Any(static it => it.Kind is Codecs.Shape.Map or Codecs.Shape.Set);
         ArrayBufferWriter<byte>? unsorted = sorts && _hasKeys.Value ? new() : null;
         if (JsonSink.Write(unsorted ?? writer, codec, value, use) is { } loss)
         {
@@ -116,8 +112,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
         {
             using var document = JsonDocument.Parse(whole.WrittenMemory, JsonTree.Deep);
             JsonOutput.Write(writer, (document.RootElement, Structure, baseline, peers), static (json, it) =>
-                new CommandFitter(json, static _ => true)
-                    .Write(it.RootElement, "command", it.Structure, it.baseline!, it.peers));
+                new CommandFitter(json).Write(it.RootElement, "command", it.Structure, it.baseline!, it.peers));
         }
     }
 }

@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Collections.ObjectModel;
 using System.Linq;
 using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -91,7 +90,10 @@ internal sealed class CollectionCodec<T, TItem>(
     {
         string kind = isOrdered ? Shape.List : Shape.Set;
         return shapes.Get(this, _entry is null ? kind : Shape.Map, allowsNull, shape =>
-            (shape.Item, shape.Key) = (item.Describe(shapes), _entry?.DescribeKey(shapes) ?? Shape.Any));
+        {
+            shape.KeepsOrder = isOrdered;
+            (shape.Item, shape.Key) = (item.Describe(shapes), _entry?.DescribeKey(shapes) ?? Shape.Any);
+        });
     }
 
     /// <summary>A default ImmutableArray throws like a null reference.</summary>

@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
 using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -62,7 +61,7 @@ internal sealed class EnumCodec<T>(
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         shapes.Get(this, Shape.Choice, allowsNull, shape => AddCases(shape, isNumeric));
 
-    internal override Shape DescribeKey(ShapeTable shapes) => AddCases(new(Shape.Choice, typeof(T)), asNumbers: false);
+    internal override Shape DescribeKey(ShapeTable shapes) => AddCases(new(Shape.Choice), asNumbers: false);
 
     private static string TextOf(long number) => number.ToString(CultureInfo.InvariantCulture);
 
@@ -73,7 +72,9 @@ internal sealed class EnumCodec<T>(
             shape.Cases[asNumbers ? TextOf(number) : name] = Shape.Any;
         }
 
-        shape.Numbering = asNumbers ? string.Join(',', _values.Select(it => $"{it.Name}={TextOf(it.Number)}")) : "";
+        shape.IsFlags = isFlags;
+        shape.OwnNumbering = string.Join(',', _values.Select(it => $"{it.Name}={TextOf(it.Number)}"));
+        shape.Numbering = asNumbers ? shape.OwnNumbering : "";
         return shape;
     }
 

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 

@@ -1,8 +1,8 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -15,6 +15,9 @@ internal abstract class FieldCodec<TOwner>(string name)
     internal byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(name);
 
     internal JsonEncodedText EncodedName { get; } = JsonEncodedText.Encode(name);
+
+    /// <summary>It is a string, or a value without references.</summary>
+    internal abstract bool IsPlainValue { get; }
 
     internal abstract void Write(JsonSink sink, TOwner owner);
 
@@ -41,6 +44,9 @@ internal sealed class FieldCodec<TOwner, T>(
     string name, string label, Codec<T> codec, Func<TOwner, T> get, Func<TOwner, T, TOwner> set, Func<T>? initial)
     : FieldCodec<TOwner>(name)
 {
+    internal override bool IsPlainValue =>
+        !RuntimeHelpers.IsReferenceOrContainsReferences<T>() || typeof(T) == typeof(string);
+
     internal override void Write(JsonSink sink, TOwner owner)
     {
         string outer = sink.Member;

@@ -4,7 +4,6 @@ using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -57,8 +56,6 @@ internal sealed class FieldState<TMachine> : IStateJson
 
     public ulong Defaults { get; }
 
-    public bool KeepsReferences => false;
-
     internal StoredForm Form { get; init; }
 
     internal bool RestoresCopies { get; init; }
@@ -68,25 +65,23 @@ internal sealed class FieldState<TMachine> : IStateJson
 
     public bool IsOwn(ReadOnlySpan<byte> shape) => shape.SequenceEqual(ShapeBytes);
 
-    public string? Write(object? state, IBufferWriter<byte> output, bool isOld, out string links)
-    {
-        links = "";
-        return JsonSink.Write(output, _codec, (TMachine)state!, JsonUse.State);
-    }
+    public string? Write(object? state, IBufferWriter<byte> output) =>
+        JsonSink.Write(output, _codec, (TMachine)state!, JsonUse.State);
 
-    public object? ReadBack(ReadOnlySpan<byte> json, string links, bool isOld) => _codec.Read(json, JsonUse.State);
+    public object? ReadBack(ReadOnlySpan<byte> json) => _codec.Read(json, JsonUse.State);
 
-    public void WriteSorted(object? state, IBufferWriter<byte> output, ArrayBufferWriter<byte> json)
+    public void WriteSorted(object? state, IBufferWriter<byte> output, int capacity)
     {
-        json.ResetWrittenCount();
+        var json = new ArrayBufferWriter<byte>(capacity);
         _ = JsonSink.Write(json, _codec, (TMachine)state!, JsonUse.State);
         SortedJson.Write(output, json.WrittenSpan, Shape);
     }
 
     /// <summary>Changes the state machine only once the whole snapshot has been read.</summary>
-    public object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, string links)
+    public object? Restore(
+        ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, bool hasLinks)
     {
-        if (links is not "" && !RestoresCopies)
+        if (hasLinks && !RestoresCopies)
         {
             throw new InvalidDataException(
                 "The snapshot has members that share an array or a JSON node, and a replicated class would give each "

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -24,6 +23,9 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     internal List<CaseCodec<T>> Cases { get; } = [];
 
     internal ExtensionCodec<T>? Extension { get; set; }
+
+    /// <summary>The last of a repeated member counts, as it did for a JSON context.</summary>
+    internal bool AllowsRepeats { get; set; }
 
     private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
 
@@ -111,7 +113,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
                 continue;
             }
 
-            if ((seen & (UInt128.One << index)) != 0 && use != JsonUse.OldCommand)
+            if ((seen & (UInt128.One << index)) != 0 && !AllowsRepeats)
             {
                 throw new JsonException($"The member '{Fields[index].Name}' occurs twice.");
             }
@@ -166,6 +168,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
         {
             shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
+            shape.Computed = [.. Computed.ConvertAll(static it => it.Name)];
             Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));
             Cases.ForEach(derived => shape.Cases[derived.Name] = derived.Describe(shapes));
             foreach (FieldCodec<T> property in shapes.Use == JsonUse.Command ? Computed : [])
@@ -216,8 +219,15 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
 
     private bool IsComputed(string name) => Computed.Exists(it => it.Name == name);
 
+    /// <summary>Whether a JSON context's naming policy could have given a field this name.</summary>
+    private bool IsRespelled(string name)
+    {
+        static string Letters(string text) => string.Concat(text.Split('_', '-'));
+        return Fields.Exists(it => Letters(it.Name).Equals(Letters(name), StringComparison.OrdinalIgnoreCase));
+    }
+
     /// <summary>A cached reply may come from a later release, and 0.2.0 ignored what a command's type lacked.</summary>
-    /// <returns>The name of a member that is dropped, or null.</returns>
+    /// <returns>The name of a dropped member that may be a field under another name, or null.</returns>
     private string? ReadUnknown(ref Utf8JsonReader reader, JsonUse use, ref Dictionary<string, JsonElement>? others)
     {
         string name = reader.GetString()!;
@@ -240,10 +250,10 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         }
 
         reader.Skip();
-        return name;
+        return use == JsonUse.Reply && !IsRespelled(name) ? null : name;
     }
 
-    /// <param name="unknown">A member that was dropped. It may be a missing one under another name.</param>
+    /// <param name="unknown">A dropped member, which may be a missing one under another name.</param>
     private T InitializeMissing(T value, UInt128 seen, string? unknown)
     {
         for (int index = 0; index < Fields.Count; index++)

@@ -4,7 +4,6 @@ using System.Globalization;
 using System.Numerics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -13,8 +12,7 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>
 {
     /// <summary>The converters need an instance, but use none of its metadata.</summary>
     private readonly JsonSerializerOptions _options = new();
-    private readonly JsonConverter<T> _converter =
-        new LocalTimeConverter(isState: true) as JsonConverter<T> ?? converter;
+    private readonly JsonConverter<T> _converter = new LocalTimeConverter() as JsonConverter<T> ?? converter;
 
     internal override void Write(JsonSink sink, T value)
     {

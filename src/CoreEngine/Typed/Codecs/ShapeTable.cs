@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.Text;
 using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -19,7 +18,7 @@ internal sealed class ShapeTable(JsonUse use)
     {
         if (!_shapes.TryGetValue((codec, allowsNull), out Shape? shape))
         {
-            _shapes[(codec, allowsNull)] = shape = new(kind, typeof(T)) { IsNullable = allowsNull };
+            _shapes[(codec, allowsNull)] = shape = new(kind) { IsNullable = allowsNull };
             describe(shape);
         }
 
@@ -28,16 +27,24 @@ internal sealed class ShapeTable(JsonUse use)
 
     /// <summary>The JSON of an initial value, as <see cref="ShapeMember.Initial"/> holds it. Null if it has none.
     /// </summary>
-    internal string? Render<T>(Codec<T> codec, Shape shape, Func<T>? initial) => JsonContract.Attempt(() =>
+    internal string? Render<T>(Codec<T> codec, Shape shape, Func<T>? initial)
     {
         var json = new ArrayBufferWriter<byte>();
-        if (initial is null || JsonSink.Write(json, codec, initial(), use) is not null)
+        try
         {
+            if (initial is null || JsonSink.Write(json, codec, initial(), use) is not null)
+            {
+                return null;
+            }
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // An empty object may lack a required member, and its computed properties may throw anything.
             return null;
         }
 
         return use == JsonUse.State
             ? StateJson.SortedText(JsonElement.Parse(json.WrittenSpan), shape)
             : Encoding.UTF8.GetString(json.WrittenSpan);
-    });
+    }
 }

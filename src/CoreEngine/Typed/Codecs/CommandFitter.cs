@@ -1,0 +1,216 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using CoreEngine.Model;
+using Reader = (uint Replica, CoreEngine.Typed.Codecs.Shape Shape);
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>Rewrites a command for other releases, or refuses it if a replica could not read it whole.</summary>
+/// <remarks>Members are written in the baseline's order and then by name, whatever their order in this release.
+/// </remarks>
+internal readonly struct CommandFitter(Utf8JsonWriter writer)
+{
+    /// <summary>The baseline of a part that was added later.</summary>
+    private static readonly Shape Added = new(Shape.Object);
+
+    /// <summary>Finds the readers whose shapes differ. The baseline is null if commands need no fitting.</summary>
+    internal static (Shape? Baseline, Reader[] Peers) FindOthers(Shape own, CommandReaders readers)
+    {
+        byte[] same = own.ToBytes(hasNumbering: false);
+        Shape? Other(byte[] bytes) =>
+            Shape.Parse(bytes) is { } shape && !shape.ToBytes(hasNumbering: false).SequenceEqual(same) ? shape : null;
+        Reader[] peers =
+        [
+            .. readers.Members.Select(member => (member.Replica, Shape: Other(member.Shape)!))
+                .Where(static peer => peer.Shape is not null),
+        ];
+        return (Other(readers.Baseline) ?? (peers is [] ? null : own), peers);
+    }
+
+    internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
+    {
+        foreach (Reader peer in peers)
+        {
+            if (!Accepts(peer.Shape, own, value))
+            {
+                throw Refuse(peer, own.Kind == Shape.Choice ? $"the value {value} of '{name}'" : $"this '{name}'");
+            }
+        }
+
+        if (value.ValueKind == JsonValueKind.Object && own.Kind == Shape.Object)
+        {
+            WriteObject(value, own, baseline, peers);
+        }
+        else if (value.ValueKind != JsonValueKind.Null && own.IsCollection)
+        {
+            WriteItems(value, name, own, baseline == Added ? Added : baseline.Item, peers);
+        }
+        else
+        {
+            writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+        }
+    }
+
+    private void WriteItems(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
+    {
+        Reader[] inner = Map(peers, static peer => peer.Shape.Item);
+        if (own.Kind != Shape.Map)
+        {
+            writer.WriteStartArray();
+            foreach (JsonElement item in value.EnumerateArray())
+            {
+                Write(item, name, own.Item, baseline, inner);
+            }
+
+            writer.WriteEndArray();
+            return;
+        }
+
+        writer.WriteStartObject();
+        foreach (JsonProperty entry in value.EnumerateObject())
+        {
+            foreach (Reader peer in peers.Where(peer => !AcceptsKey(peer.Shape.Key, own.Key, entry.Name)))
+            {
+                throw Refuse(peer, $"the key '{entry.Name}' of '{name}'");
+            }
+
+            writer.WritePropertyName(entry.Name);
+            Write(entry.Value, name, own.Item, baseline, inner);
+        }
+
+        writer.WriteEndObject();
+    }
+
+    private void WriteObject(JsonElement value, Shape own, Shape baseline, Reader[] peers)
+    {
+        writer.WriteStartObject();
+        string? tag = null;
+        if (own.Discriminator.Length > 0 && value.TryGetProperty(own.Discriminator, out JsonElement kind))
+        {
+            (tag, string name) = (own.Discriminator, kind.ToString());
+            Shape? Derived(Shape shape) => shape.Kind == Shape.Opaque ? shape
+                : shape.Discriminator == tag ? shape.Cases.GetValueOrDefault(name) : null;
+            peers = Map(peers, peer => Derived(peer.Shape) ?? throw Refuse(peer, $"the kind '{name}'"));
+            (own, baseline) = (own.Cases[name], Derived(baseline) ?? Added);
+            writer.WritePropertyName(tag);
+            writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(kind), skipInputValidation: true);
+        }
+
+        List<(uint Order, string Name, JsonElement Value)> members = [];
+        foreach (JsonProperty member in value.EnumerateObject())
+        {
+            if (member.Name is var name && name != tag)
+            {
+                members.Add((unchecked((uint)baseline.Members.IndexOf(name)), name, member.Value));
+            }
+        }
+
+        members.Sort(static (left, right) => left.Order != right.Order
+            ? left.Order.CompareTo(right.Order)
+            : string.CompareOrdinal(left.Name, right.Name));
+        foreach ((_, string name, JsonElement member) in members)
+        {
+            WriteMember(member, name, own.Members[name], baseline, peers);
+        }
+
+        RequireMissing(value, own, peers);
+        writer.WriteEndObject();
+    }
+
+    private void WriteMember(JsonElement value, string name, ShapeMember own, Shape baseline, Reader[] peers)
+    {
+        ShapeMember? first = baseline.Members.GetValueOrDefault(name);
+        Reader? lacking = null;
+        bool isImplied = own.IsComputed || JsonTree.HasText(value, own.Initial);
+        Reader[] inner = peers is [] ? peers : new Reader[peers.Length];
+        for (int index = 0; index < peers.Length; index++)
+        {
+            ShapeMember? theirs = peers[index].Shape.Members.GetValueOrDefault(name);
+            lacking ??= Lacks(peers[index].Shape, theirs, own) ? peers[index] : null;
+            isImplied &= theirs is not { IsComputed: false } || JsonTree.HasText(value, theirs.Initial);
+            inner[index] = (peers[index].Replica, theirs?.Shape ?? Shape.Any);
+        }
+
+        if (isImplied && (lacking is not null || Lacks(baseline, first, own)))
+        {
+            return;
+        }
+
+        writer.WritePropertyName(lacking is { } peer ? throw Refuse(peer, $"the member '{name}'") : name);
+        Write(value, name, own.Shape, BaselineOf(first, baseline), inner);
+    }
+
+    private static Shape BaselineOf(ShapeMember? member, Shape owner) =>
+        member?.Shape ?? (owner.Kind == Shape.Opaque ? Shape.Any : Added);
+
+    private static bool Lacks(Shape reader, ShapeMember? theirs, ShapeMember own) =>
+        theirs is null ? reader.Kind != Shape.Opaque : theirs.IsComputed && !own.IsComputed;
+
+    private static void RequireMissing(JsonElement value, Shape own, Reader[] peers)
+    {
+        foreach (Reader peer in peers)
+        {
+            foreach ((string name, ShapeMember theirs) in peer.Shape.Members)
+            {
+                bool differs = own.Members.GetValueOrDefault(name) is { IsComputed: false } ours
+                    && !theirs.IsComputed && ours.Initial != theirs.Initial;
+                if ((theirs.IsRequired || differs) && !value.TryGetProperty(name, out _))
+                {
+                    throw Refuse(peer, $"a command without the member '{name}'");
+                }
+            }
+        }
+    }
+
+    private static bool Accepts(Shape reader, Shape own, JsonElement value) => reader.Kind switch
+    {
+        Shape.Opaque => true,
+        _ when value.ValueKind == JsonValueKind.Null => reader.IsNullable,
+        Shape.Choice => AcceptsChoice(reader, own, value.ToString()),
+        _ when reader.Kind == own.Kind => true,
+        Shape.List or Shape.Set => value.ValueKind == JsonValueKind.Array,
+        Shape.Object or Shape.Map => value.ValueKind == JsonValueKind.Object && own.Kind == Shape.Opaque,
+        nameof(Boolean) => value.ValueKind is JsonValueKind.True or JsonValueKind.False,
+        _ when value.ValueKind == JsonValueKind.Number => value.TryGetInt64(out long whole) && Holds(reader, whole),
+        _ => value.ValueKind == JsonValueKind.String && (reader.Kind == nameof(String) || own.Kind == Shape.Opaque),
+    };
+
+    private static bool AcceptsKey(Shape reader, Shape own, string key) => reader.Kind == Shape.Choice
+        ? AcceptsChoice(reader, own, key)
+        : reader.Kind == own.Kind || reader.Kind is Shape.Opaque or nameof(String) || own.Kind == Shape.Opaque
+            || (long.TryParse(key, out long whole) && Holds(reader, whole));
+
+    private static bool AcceptsChoice(Shape reader, Shape own, string value)
+    {
+        bool Uses(string choice) => choice == value || (own.IsFlags
+            && (long.TryParse(choice, out long bits) && long.TryParse(value, out long all)
+                ? bits != 0 && (all & bits) == bits
+                : value.Split(", ").Contains(choice)));
+        return reader.Cases.ContainsKey(value)
+            || (own.Kind == Shape.Choice && !own.Cases.Keys.Except(reader.Cases.Keys).Any(Uses));
+    }
+
+    /// <summary>Whether another numeric type holds a whole number exactly.</summary>
+    private static bool Holds(Shape reader, long value) => reader.Kind switch
+    {
+        nameof(Byte) => value == byte.CreateSaturating(value),
+        nameof(Int16) => value == short.CreateSaturating(value),
+        nameof(UInt16) => value == ushort.CreateSaturating(value),
+        nameof(Int32) => value == int.CreateSaturating(value),
+        nameof(UInt32) => value == uint.CreateSaturating(value),
+        nameof(UInt64) => value >= 0,
+        nameof(Single) => Int128.Abs(value) <= 1 << 24,
+        nameof(Double) => Int128.Abs(value) <= 1L << 53,
+        var kind => kind is nameof(Int64) or nameof(Int128) or nameof(Decimal),
+    };
+
+    private static Reader[] Map(Reader[] peers, Func<Reader, Shape> part) =>
+        peers is [] ? peers : [.. peers.Select(peer => (peer.Replica, part(peer)))];
+
+    private static CommandRefusedException Refuse(Reader peer, string what) => new(
+        new Refusal(RefusalCode.NotDeployed, peer.Replica),
+        $"Replica {peer.Replica} runs a release that cannot read {what}. Retry when all replicas run this release.");
+}

@@ -1,0 +1,37 @@
+using System;
+using System.Buffers;
+using System.Text.Json.Nodes;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>The JSON of a replicated class's fields.</summary>
+internal interface IStateJson
+{
+    /// <summary>The structure by which the JSON is hashed.</summary>
+    Shape Shape { get; }
+
+    /// <summary>The structure that a snapshot stores.</summary>
+    byte[] ShapeBytes { get; }
+
+    /// <summary>A hash of what a state's hash depends on besides its data.</summary>
+    ulong Defaults { get; }
+
+    /// <summary>Returns a state that later commands cannot change, or null if that would need a deep copy.</summary>
+    object? Freeze(object? state);
+
+    /// <summary>Whether a stored shape is this release's.</summary>
+    bool IsOwn(ReadOnlySpan<byte> shape);
+
+    /// <returns>The first part of the state that the JSON lacks, with the remedy, or null.</returns>
+    string? Write(object? state, IBufferWriter<byte> output);
+
+    /// <summary>Returns a copy of what was written, or throws if a part would be lost.</summary>
+    object? ReadBack(ReadOnlySpan<byte> json);
+
+    /// <param name="capacity">Bytes for the unsorted text.</param>
+    void WriteSorted(object? state, IBufferWriter<byte> output, int capacity);
+
+    /// <param name="shape">The writer's shape, which is empty for 0.2.0.</param>
+    /// <param name="hasLinks">A JSON context recorded that members share an array or a JSON node.</param>
+    object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, bool hasLinks);
+}

@@ -1,0 +1,169 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+
+namespace CoreEngine.Typed.Codecs;
+
+internal sealed record ShapeMember(Shape Shape, bool IsComputed, bool IsRequired)
+{
+    /// <summary>The JSON of the value that it has if it is left out, or null if it cannot be left out.</summary>
+    internal string? Initial { get; set; }
+}
+
+/// <summary>The structure of a JSON value. Its bytes have no name of the application's types.</summary>
+/// <param name="kind">One of the constants, or the name of a built-in scalar type.</param>
+internal sealed class Shape(string kind)
+{
+    internal const string Opaque = "any";
+    internal const string Object = "object";
+    internal const string Map = "map";
+    internal const string List = "list";
+    internal const string Set = "set";
+    internal const string Choice = "enum";
+    private const byte Version = 1;
+
+    internal static Shape Any { get; } = new(Opaque) { IsNullable = true };
+
+    internal string Kind => kind;
+
+    internal bool IsNullable { get; init; }
+
+    /// <summary>It keeps unknown members as extension data. Only a JSON context had such a shape.</summary>
+    internal bool IsOpen { get; init; }
+
+    /// <summary>An enum whose values combine. This is not stored.</summary>
+    internal bool IsFlags { get; set; }
+
+    /// <summary>A dictionary whose order is a part of its value. This is not stored.</summary>
+    internal bool KeepsOrder { get; set; }
+
+    /// <summary>The computed properties that a JSON context wrote into a state. This is not stored.</summary>
+    internal string[] Computed { get; set; } = [];
+
+    internal string Discriminator { get; set; } = "";
+
+    internal OrderedDictionary<string, ShapeMember> Members { get; } = [];
+
+    /// <summary>The derived types by discriminator, or the values of an enum.</summary>
+    internal OrderedDictionary<string, Shape> Cases { get; } = [];
+
+    /// <summary>For an enum that is written as numbers: NAME=NUMBER of each value, separated by commas. It is stored in
+    /// place of the discriminator, which older releases ignore for an enum.</summary>
+    internal string Numbering { get; set; } = "";
+
+    /// <summary>The same for an enum of this release, even if it is written as names. This is not stored.</summary>
+    internal string? OwnNumbering { get; set; }
+
+    internal Shape Item { get => field ?? Any; set; }
+
+    internal Shape Key { get => field ?? Any; set; }
+
+    internal bool IsCollection => kind is Map or List or Set;
+
+    /// <summary>Returns null if the bytes are malformed or have another version.</summary>
+    internal static Shape? Parse(byte[] bytes)
+    {
+        using var reader = new BinaryReader(new MemoryStream(bytes));
+        try
+        {
+            List<Shape> all = [];
+            for (int count = reader.ReadByte() == Version ? reader.Read7BitEncodedInt() : 0; count > 0; count--)
+            {
+                all.Add(new(reader.ReadString()) { IsNullable = reader.ReadBoolean(), IsOpen = reader.ReadBoolean() });
+            }
+
+            all.ForEach(shape => shape.ReadParts(reader, all));
+            return reader.BaseStream.Position == bytes.Length ? all.FirstOrDefault() : null;
+        }
+        catch (Exception error) when (error is IOException or FormatException or ArgumentException)
+        {
+            return null;
+        }
+    }
+
+    /// <param name="hasNumbering">False gives the bytes of releases up to 0.5.0.</param>
+    internal byte[] ToBytes(bool hasNumbering = true)
+    {
+        OrderedDictionary<Shape, int> all = Reachable();
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        writer.Write(Version);
+        writer.Write7BitEncodedInt(all.Count);
+        foreach (Shape shape in all.Keys)
+        {
+            writer.Write(shape.Kind);
+            writer.Write(shape.IsNullable);
+            writer.Write(shape.IsOpen);
+        }
+
+        foreach (Shape shape in all.Keys)
+        {
+            writer.Write(shape.Kind == Choice && hasNumbering ? shape.Numbering : shape.Discriminator);
+            shape.WriteParts(writer, all);
+        }
+
+        return bytes.ToArray();
+    }
+
+    /// <summary>Numbers this shape and all that it contains.</summary>
+    internal OrderedDictionary<Shape, int> Reachable()
+    {
+        OrderedDictionary<Shape, int> all = new() { [this] = 0 };
+        for (int next = 0; next < all.Count; next++)
+        {
+            Shape at = all.GetAt(next).Key;
+            foreach (Shape part in at.Members.Values.Select(static each => each.Shape).Concat(at.Cases.Values)
+                .Append(at.Item).Append(at.Key))
+            {
+                _ = all.TryAdd(part, all.Count);
+            }
+        }
+
+        return all;
+    }
+
+    /// <summary>The shape of a member's value, or of a dictionary's.</summary>
+    internal Shape ValueOf(ShapeMember? member) => member?.Shape ?? Item;
+
+    private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all)
+    {
+        writer.Write7BitEncodedInt(all[Item]);
+        writer.Write7BitEncodedInt(all[Key]);
+        writer.Write7BitEncodedInt(Members.Count);
+        foreach ((string name, ShapeMember member) in Members)
+        {
+            writer.Write(name);
+            writer.Write7BitEncodedInt(all[member.Shape]);
+            writer.Write(member.IsComputed);
+            writer.Write(member.IsRequired);
+            writer.Write(member.Initial ?? "");
+        }
+
+        writer.Write7BitEncodedInt(Cases.Count);
+        foreach ((string name, Shape derived) in Cases)
+        {
+            writer.Write(name);
+            writer.Write7BitEncodedInt(all[derived]);
+        }
+    }
+
+    private void ReadParts(BinaryReader reader, List<Shape> all)
+    {
+        Shape Next() => all[reader.Read7BitEncodedInt()];
+        (string text, Item, Key) = (reader.ReadString(), Next(), Next());
+        (Numbering, Discriminator) = kind == Choice ? (text, "") : ("", text);
+        for (int count = reader.Read7BitEncodedInt(); count > 0; count--)
+        {
+            Members.Add(reader.ReadString(), new(Next(), reader.ReadBoolean(), reader.ReadBoolean())
+            {
+                Initial = reader.ReadString() is { Length: > 0 } initial ? initial : null,
+            });
+        }
+
+        for (int count = reader.Read7BitEncodedInt(); count > 0; count--)
+        {
+            Cases.Add(reader.ReadString(), Next());
+        }
+    }
+}

@@ -1,0 +1,102 @@
+// Goal: a replicated class keeps what a state with a JSON context could do. Method: move snapshots between instances.
+using System;
+using System.Collections.Generic;
+using System.Collections.Immutable;
+using System.IO;
+using System.IO.Pipelines;
+using System.Text.Json;
+using System.Threading.Tasks;
+using CoreEngine.Generated;
+using CoreEngine.Typed;
+using Xunit;
+
+namespace CoreEngine.Tests.Application;
+
+public sealed partial class FormerStateTests
+{
+    [SimulatedFact]
+    public async Task Links_are_refused_unless_copies_are_accepted()
+    {
+        var source = new Frozen();
+        _ = source.Add("ann");
+        byte[] linked = [.. await BytesOf(((IStateMachine)source).Capture()!), .. "TSML"u8, 3, 0, 0, 0, .. "a b"u8];
+
+        var error = await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(new Frozen(), linked));
+        Assert.Contains("RestoresCopies", error.Message, StringComparison.Ordinal);
+        Assert.Equal([new("ann")], (await RestoreAsync(new Copying(), linked)).Users);
+    }
+
+    [SimulatedFact]
+    public async Task A_state_is_serialized_later_only_if_commands_cannot_change_what_was_captured()
+    {
+        var frozen = new Frozen();
+        _ = frozen.Add("ann");
+        ISnapshot captured = ((IStateMachine)frozen).Capture()!;
+        _ = frozen.Add("bob");
+
+        Assert.Equal([new("ann")], (await RestoreAsync(new Frozen(), await BytesOf(captured))).Users);
+        Assert.True(CanFreeze(frozen));
+        Assert.DoesNotContain([new Copying(), new Blobs(), (ReplicatedClass)new Crowd()], CanFreeze);
+
+        static bool CanFreeze(ReplicatedClass machine) =>
+            ((IJsonFormat<object>)ReplicatedModel.Of(machine)!.States).ForState().Freeze(machine) is not null;
+    }
+
+    [Fact]
+    public void A_reply_in_another_naming_policy_is_not_read_as_defaults()
+    {
+        Assert.Equal(new("a", 2), Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","Rank":2,"New":1}"""u8));
+        Assert.Equal(new("a"), Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","New":1}"""u8));
+        _ = Assert.Throws<JsonException>(() => Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","rank":2}"""u8));
+    }
+
+    private static async Task<byte[]> BytesOf(ISnapshot snapshot)
+    {
+        using var bytes = new MemoryStream();
+        var writer = PipeWriter.Create(bytes);
+        await snapshot.WriteAsync(writer, default);
+        await writer.CompleteAsync();
+        return bytes.ToArray();
+    }
+
+    private static async Task<T> RestoreAsync<T>(T machine, byte[] snapshot)
+        where T : IStateMachine
+    {
+        await machine.RestoreAsync(PipeReader.Create(new MemoryStream(snapshot)), default);
+        return machine;
+    }
+
+    internal sealed record User(string Name, int Rank = 0);
+
+    internal sealed record Person
+    {
+        public int Age { get; set; }
+    }
+
+    [Replicated]
+    internal sealed partial class Frozen
+    {
+        internal ImmutableList<User> Users { get; private set; } = [];
+
+        [Command]
+        public User Add(string name) => (Users = Users.Add(new(name)))[^1];
+    }
+
+    [Replicated(RestoresCopies = true)]
+    internal sealed partial class Copying : ReplicatedClass
+    {
+        internal List<User> Users { get; } = [];
+    }
+
+    [Replicated]
+    internal sealed partial class Blobs : ReplicatedClass
+    {
+        internal ImmutableList<byte[]> All { get; } = [];
+    }
+
+    [Replicated]
+    internal sealed partial class Crowd : ReplicatedClass
+    {
+        internal ImmutableDictionary<string, Person> People { get; } = ImmutableDictionary<string, Person>.Empty;
+    }
+}

@@ -265,7 +265,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
             Warn($"ignored a part of the command at index {index}, as CoreEngine 0.2.0 did", loss);
         }
 
-        isRejected = error is FormatException && _hasReadOldCommand;
+        // In a simulation or inside another state machine, nothing screens proposals and nothing could skip one.
+        isRejected = !WasOpenedInGroup || (error is FormatException && _hasReadOldCommand);
         _hasReadOldCommand |= error is null;
         return error;
     }

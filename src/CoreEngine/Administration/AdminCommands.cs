@@ -61,8 +61,14 @@ internal sealed class AdminCommands(
         await Parallel.ForEachAsync(groups, options, async (group, _) =>
         {
             (Outcome outcome, string message, JsonObject? _) = await run(group).ConfigureAwait(false);
-            Action<string> report = outcome == Outcome.Committed ? line => progress?.Report(line) : refused.Enqueue;
-            report($"{group.Name}: {message}");
+            if (outcome == Outcome.Committed)
+            {
+                progress?.Report($"{group.Name}: {message}");
+            }
+            else
+            {
+                refused.Enqueue($"{group.Name}: {message}");
+            }
         }).ConfigureAwait(false);
         return refused.IsEmpty
             ? new(Outcome.Committed, $"done for {groups.Length} group(s)")

@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Text.Json;
 using CoreEngine.Model;
@@ -75,6 +76,7 @@ internal sealed class ReplicaConfig(Setting file, uint self, Func<string, string
 
     internal EngineOptions ToEngineOptions(Action<string> log) => Options with { Log = log };
 
+    [SuppressMessage("Maintainability", "CA1502", Justification = "a table of keys and defaults")]
     private static EngineOptions ReadOptions(Setting file, uint self, Func<string, string> pathOf)
     {
         var usual = new EngineOptions

@@ -87,7 +87,7 @@ internal static class OverheadRows
 
     internal sealed class SpanSum : IStateMachine
     {
-        private readonly StateSnapshots<long> _snapshots = new(new Binary(), 0);
+        private readonly StateSnapshots<long> _snapshots = new(new Binary());
 
         public bool InlineSafe => true;
 

@@ -29,17 +29,17 @@ internal static partial class FillingState
         GroupOptions protocol = isByzantine
             ? GroupOptions.HotStuff(Ed25519Keys.Generate(1).Single(), new() { AllowUnauthenticatedPeers = true })
             : GroupOptions.Raft();
-        int written = await FillAsync(options, protocol, text);
+        int written = await FillAsync(options, protocol, new Shop(migrates: false, sorts: isByzantine), text);
         await using Engine engine = await Engine.OpenAsync(options);
-        IGroup<Shop> shop = (await engine.OpenGroupAsync("shop", new Shop(migrates: true), protocol)).As<Shop>();
+        var migrating = new Shop(migrates: true, sorts: isByzantine);
+        IGroup<Shop> shop = (await engine.OpenGroupAsync("shop", migrating, protocol)).As<Shop>();
         var read = await shop.QueryAsync(static it => it.State.Values.Count(static order => order.Count == 2));
         Console.WriteLine($"{written} {read.Value}");
     }
 
-    private static async Task<int> FillAsync(EngineOptions options, GroupOptions protocol, string text)
+    private static async Task<int> FillAsync(EngineOptions options, GroupOptions protocol, Shop machine, string text)
     {
         await using Engine engine = await Engine.OpenAsync(options);
-        var machine = new Shop(migrates: false);
         Group group = await engine.OpenGroupAsync("shop", machine, protocol);
         Order[] orders = [.. Enumerable.Repeat(new Order(text, 1), 30_000 / text.Length)];
         int count = 0;
@@ -71,7 +71,7 @@ internal static partial class FillingState
     internal sealed record Order(string Text, int Count);
 
     [Replicated]
-    internal sealed partial class Shop([NotStored] bool migrates) : ITypedMachine
+    internal sealed partial class Shop([NotStored] bool migrates, [NotStored] bool sorts) : ITypedMachine
     {
         [StoredAs("")]
         public Dictionary<int, Order> State { get; } = [];
@@ -80,7 +80,7 @@ internal static partial class FillingState
         ApplyRules ITypedMachine.Rules
         {
             get => Rules;
-            set => Rules = value with { NeedsEqualSnapshots = value.SignsSnapshots };
+            set => Rules = value with { NeedsEqualSnapshots = sorts };
         }
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => migrates

@@ -22,9 +22,6 @@ internal readonly record struct ApplyRules(bool IsStrict, int Version, bool Need
 
     /// <summary>The group has no keys, so a reply's bytes may differ between releases.</summary>
     internal bool HasUnsignedReplies { get; init; }
-
-    /// <summary>A quorum must write the same snapshot.</summary>
-    internal bool SignsSnapshots { get; init; }
 }
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>

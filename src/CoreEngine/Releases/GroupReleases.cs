@@ -51,7 +51,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _snapshotAfter = _skipped.LastIndex;
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
         _applier.Stages = _applier.Stages.With(this);
-        machine.Rules = machine.Rules with { SignsSnapshots = group.Options.Protocol.CertifiesSnapshots };
         if (group.Options.Replaces is { } faulted)
         {
             _ = Rebuild(faulted.Frontiers.Committed);
@@ -466,7 +465,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             KeepsOldSql = _ledger.MayHaveOldEngine,
             SortsReplies = !_ledger.MayHaveOldEngine && _group.Options.Keys is not null,
             HasUnsignedReplies = _group.Options.Keys is null,
-            SignsSnapshots = _group.Options.Protocol.CertifiesSnapshots,
         };
         (_applier.Sessions.IsStrict, _applier.Sessions.StartsKeyClock) = (_ledger.IsStrict, _ledger.Secret is not null);
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;

@@ -37,7 +37,7 @@ internal sealed class AdminCommands(
         ("REMOVE", [_, ..]) => ChangeAsync([], words),
         ("REPLACE", [var old, _, _]) => ChangeAsync(words[1..], [old]),
         ("ADD", [var id, var address, var key]) when IsHotStuff => AddAsync(Joiner(id, address, key)),
-        ("REPLACE", [var old, var id, var address, var key]) => ApproveAsync([Joiner(id, address, key)], [Number(old)]),
+        ("REPLACE", [var old, var id, var address, var key]) => ApproveAsync([Joiner(id, address, key)], [Id(old)]),
         ("ROTATE-KEY", [var key]) => RotateAsync(KeyOf(key)),
         ("WITHDRAW", []) => ApproveAsync([], []),
         ("ABANDON", []) => IsHotStuff ? ApproveAsync([], []) : AbandonAsync(),
@@ -85,12 +85,16 @@ internal sealed class AdminCommands(
         ? number
         : throw new FormatException($"'{word}' is not a whole number; expected, for example: add 4 node4:7101");
 
+    private static uint Id(string word) => Number(word) is > 0 and var id
+        ? id
+        : throw new FormatException("a replica ID starts at 1; 'admin members' lists the replicas");
+
     private static MemberKey KeyOf(string word) => MemberKey.TryParse(word, out MemberKey? key)
         ? key
         : throw new FormatException("the key is invalid; pass a replica's .pub file to 'coreengine admin'");
 
     private static Member Joiner(string id, string address, string key) =>
-        new() { Replica = Number(id), EndPoint = Peer.Parse(Number(id), address).EndPoint, Key = KeyOf(key) };
+        new() { Replica = Id(id), EndPoint = Peer.Parse(Id(id), address).EndPoint, Key = KeyOf(key) };
 
     private static async Task<AdminResult> EndAsync(Task<ReplicaChangeResult> change)
     {
@@ -99,8 +103,8 @@ internal sealed class AdminCommands(
     }
 
     private Task<AdminResult> ChangeAsync(string[] add, string[] remove) => EndAsync(engine.ChangeReplicasAsync(
-        [.. add.Chunk(2).Select(it => Peer.Parse(Number(it[0]), it[1]))],
-        [.. remove.Select(Number)],
+        [.. add.Chunk(2).Select(it => Peer.Parse(Id(it[0]), it[1]))],
+        [.. remove.Select(Id)],
         progress,
         waiting));
 

@@ -49,7 +49,7 @@ public sealed class MembersTests : IDisposable
         await AdminCalls.VotersAsync(asked, 1, 2, 3);
         await RefusedAsync(asked, "refused", "remove", "9");
         await RefusedAsync(asked, "error", "add", "5", "nowhere");
-        await RefusedAsync(asked, "error", "remove", "0");
+        Assert.Contains("ID starts at 1", await RefusedAsync(asked, "error", "remove", "0"), StringComparison.Ordinal);
         (int code, _) = await AdminCalls.ToolAsync("admin", "force-recover", "--connect", asked.Client.ToString());
         Assert.Equal(ExitCode.BadInput, code);
         Assert.Equal("hello", (await FinalReads.GetAsync(client, "greeting")).String);
@@ -112,12 +112,13 @@ public sealed class MembersTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    private static async Task RefusedAsync(ServerProcess at, string kind, params string[] words)
+    private static async Task<string> RefusedAsync(ServerProcess at, string kind, params string[] words)
     {
         (int code, string text) = await AdminCalls.ToolAsync(
             ["admin", .. words, "--json", "--connect", at.Client.ToString()]);
         Assert.NotEqual(ExitCode.Ok, code);
         Assert.Contains(
             string.Create(CultureInfo.InvariantCulture, $"\"error\":\"{kind}\""), text, StringComparison.Ordinal);
+        return text;
     }
 }

@@ -41,6 +41,7 @@ public class AnalyzerTests
     [InlineData("Endpoints", "EnableRequestDelegateGenerator")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
+    [InlineData("JsonFormat")]
     [InlineData("Discards")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")
     {
@@ -73,6 +74,7 @@ public class AnalyzerTests
     [InlineData("Queries")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
+    [InlineData("JsonFormat")]
     [InlineData("Discards")]
     public async Task Code_that_does_not_compile_fails_no_check(string name)
     {

@@ -61,7 +61,7 @@ internal sealed class CodecWriter
 
         string? creation = Scalars.CodecOf(type) ?? type switch
         {
-            INamedTypeSymbol { TypeKind: TypeKind.Enum } choice => OfEnum(choice),
+            INamedTypeSymbol { TypeKind: TypeKind.Enum } choice => OfEnum(choice, member),
             _ when type.WithoutNullable() is { } inner && !inner.Is(type) =>
                 $"{Code.Model}.Optional<{Code.Of(inner)}>({Of(inner, member)})",
             _ when CollectionKind.Of(type) is { } kind => OfCollection(type, kind, member),
@@ -101,7 +101,7 @@ internal sealed class CodecWriter
         _ => null,
     };
 
-    private string OfEnum(INamedTypeSymbol type)
+    private string OfEnum(INamedTypeSymbol type, ISymbol member)
     {
         (string Name, ISymbol Symbol)[] values =
         [
@@ -111,6 +111,14 @@ internal sealed class CodecWriter
         _unit.RequireDistinct(values);
         string name = Code.Of(type);
         bool isNumeric = _unit.KeepsJsonFormat && type.Attribute("JsonConverter") is null;
+        ISymbol marked = member is ITypeSymbol || JsonFormat.ConverterOf(member) is null ? type : member;
+        if (_unit.KeepsJsonFormat && JsonFormat.ConverterOf(marked)
+                == (isNumeric ? "JsonStringEnumConverter" : "JsonNumberEnumConverter")
+            && _unit.Follows(marked, "JsonConverter"))
+        {
+            isNumeric = !isNumeric;
+        }
+
         return $"{Code.Model}.Choice<{name}>("
             + $"[{Code.List(values.Select(it => $"({Code.Of(it.Name)}, {name}.@{it.Symbol.Name})"))}], "
             + $"static it => unchecked((long)it), static it => unchecked(({name})it), "

@@ -44,6 +44,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
 
         Check(type, all, isMachine);
         CheckLosses(type, fields, isMachine);
+        JsonFormat? json = unit.KeepsJsonFormat && !isMachine ? new(unit, type) : null;
         foreach (StoredField field in fields)
         {
             string access = $"{Accessor(field.Field)}({(type.IsValueType ? "ref " : "")}it)";
@@ -55,15 +56,17 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
                 continue;
             }
 
-            string value = codecs.Of(field.Field.Type, field.Declared);
+            bool isConverted = JsonFormat.ConverterOf(json?.MemberOf(field)) is not null
+                && field.Field.Type.WithoutNullable()!.TypeKind == TypeKind.Enum;
+            string value = codecs.Of(field.Field.Type, isConverted ? json!.MemberOf(field) : field.Declared);
             string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, type, value);
             AddField((name, codec), (field.Name, field.Declared), (field.Field.Type, value), access, null, initial);
         }
 
-        if (unit.KeepsJsonFormat && !isMachine)
+        if (json is not null)
         {
-            AddComputed(type, codec, fields);
-            codecs.AddStatement($"{Code.Model}.AllowRepeats({codec});");
+            json.Check(all);
+            KeepJsonFormat(json, name, codec, fields);
         }
 
         AddCases(type, codec, member);
@@ -136,22 +139,28 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         return $"{Code.Model}.Object<{name}>({create}, hasIdentity: {Code.Of(type.IsReferenceType && !isValue)})";
     }
 
-    private void AddComputed(INamedTypeSymbol type, string codec, StoredField[] fields)
+    private void KeepJsonFormat(JsonFormat json, string type, string codec, StoredField[] fields)
     {
-        HashSet<string> names = [.. fields.Select(static it => it.Name)];
-        foreach (IPropertySymbol property in
-            type.SelfAndBases().SelectMany(it => it.GetMembers()).OfType<IPropertySymbol>())
+        List<(string Name, ISymbol Symbol)> members =
+            [.. fields.Where(static it => !it.IsExtensionData).Select(it => (it.Name, json.MemberOf(it)))];
+        foreach (IPropertySymbol property in json.Computed(fields))
         {
-            string name = Code.GivenName(property) ?? property.Name;
-            if (property is { IsReadOnly: true, IsStatic: false, IsIndexer: false }
-                && property.DeclaredAccessibility == Accessibility.Public
-                && property.Attribute("JsonIgnore") is null && !property.IsMarked("NotStored") && names.Add(name))
-            {
-                codecs.AddStatement(
-                    $"{Code.Model}.AddComputed<{Code.Of(type)}, {Code.Of(property.Type)}>({codec}, {Code.Of(name)}, "
-                    + $"{codecs.Of(property.Type, property)}, static it => it.@{property.Name});");
-            }
+            string name = Code.Of(JsonFormat.NameOf(property));
+            members.Add((JsonFormat.NameOf(property), property));
+            codecs.AddStatement(
+                $"{Code.Model}.AddComputed<{type}, {Code.Of(property.Type)}>({codec}, {name}, "
+                + $"{codecs.Of(property.Type, property)}, static it => it.@{property.Name});");
+            codecs.AddStatement(
+                $"{Code.Model}.SetSources({codec}, {name}, "
+                + $"[{Code.List(json.SourcesOf(property, fields).Select(Code.Of))}]);");
         }
+
+        foreach ((string name, _) in members.Where(it => json.OmitsDefault(it.Symbol)))
+        {
+            codecs.AddStatement($"{Code.Model}.OmitDefault({codec}, {Code.Of(name)});");
+        }
+
+        codecs.AddStatement($"{Code.Model}.AllowRepeats({codec});");
     }
 
     private void Check(INamedTypeSymbol type, StoredField[] all, bool isMachine)

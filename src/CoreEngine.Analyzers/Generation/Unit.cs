@@ -7,6 +7,9 @@ namespace CoreEngine.Analyzers.Generation;
 /// <summary>One type that is being completed, and the errors found in it.</summary>
 internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
 {
+    internal const string IfMoved =
+        "If this replicated class already ran with 0.6.0, set FollowsJsonAttributes = false instead.";
+
     private static readonly DiagnosticDescriptor NotStorable =
         Error("CE1020", "A type cannot be stored whole", "'{0}' cannot be stored, because {1}");
 
@@ -20,6 +23,9 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
     internal List<Diagnostic> Errors { get; } = [];
 
     internal bool KeepsJsonFormat { get; } = type.Attribute("Replicated").Argument("KeepsJsonFormat").Value is true;
+
+    internal bool? FollowsJsonAttributes { get; } =
+        type.Attribute("Replicated").Argument("FollowsJsonAttributes").Value as bool?;
 
     internal bool RestoresCopies { get; } = type.Attribute("Replicated").Argument("RestoresCopies").Value is true;
 
@@ -47,6 +53,14 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
 
         return holds;
     }
+
+    /// <summary>Whether to follow an attribute that a JSON context followed and a class of 0.6.0 did not. Their bytes
+    /// differ, and only the user knows which of them wrote the commands that may be retried.</summary>
+    internal bool Follows(ISymbol member, string attribute) => FollowsJsonAttributes ?? Require(
+        false,
+        member,
+        $"has [{attribute}]. Set FollowsJsonAttributes = true in [Replicated], to write what the JSON context wrote. "
+        + IfMoved);
 
     internal void RequireDistinct(IEnumerable<(string Name, ISymbol Symbol)> stored)
     {

@@ -14,6 +14,11 @@ public sealed class ReplicatedAttribute : Attribute
     /// keep their computed properties. The default is false.</summary>
     public bool KeepsJsonFormat { get; set; }
 
+    /// <summary>With <see cref="KeepsJsonFormat"/>, true also follows a conditional <c>[JsonIgnore]</c> and an enum
+    /// converter on a member, as a JSON context did. False is for a replicated class that ran with 0.6.0, which
+    /// followed neither. The build asks for a value where the two differ.</summary>
+    public bool FollowsJsonAttributes { get; set; }
+
     /// <summary>The name of a method that turns stored bytes into this release's JSON:
     /// <c>static ReadOnlySpan&lt;byte&gt; M(ReadOnlySpan&lt;byte&gt; stored, Type type)</c>.</summary>
     /// <remarks>It gets every command, reply and state, on any thread, and returns current JSON unchanged. The type is

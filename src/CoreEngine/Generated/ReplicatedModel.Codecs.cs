@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Numerics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -78,6 +79,21 @@ public sealed partial class ReplicatedModel
         ISerializer<TOwner> owner, string name, ISerializer<T> value, Func<TOwner, T> get) =>
         ((ObjectCodec<TOwner>)owner).Computed.Add(
             new FieldCodec<TOwner, T>(name, name, (Codec<T>)value, get, static (it, _) => it, null));
+
+    /// <summary>Names the fields that a computed property reads, so that it is not skipped in their absence.</summary>
+    public static void SetSources<T>(ISerializer<T> owner, string name, string[] fields)
+    {
+        var codec = (ObjectCodec<T>)owner;
+        codec.Computed.Find(it => it.Name == name)!.Sources = fields.Aggregate(
+            UInt128.Zero, (all, field) => all | (UInt128.One << codec.Fields.FindIndex(it => it.Name == field)));
+    }
+
+    /// <summary>Leaves a field or a computed property out of commands and replies if it is null or zero.</summary>
+    public static void OmitDefault<T>(ISerializer<T> owner, string name)
+    {
+        var codec = (ObjectCodec<T>)owner;
+        codec.Fields.Concat(codec.Computed).First(it => it.Name == name).OmitsDefault = true;
+    }
 
     /// <summary>Lets a result of <see cref="Object"/> read a member twice, as a JSON context did.</summary>
     public static void AllowRepeats<T>(ISerializer<T> owner) => ((ObjectCodec<T>)owner).AllowsRepeats = true;

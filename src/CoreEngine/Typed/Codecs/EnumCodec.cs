@@ -12,7 +12,6 @@ namespace CoreEngine.Typed.Codecs;
 internal sealed class EnumCodec<T>(
     (string Name, T Value)[] values, Func<T, long> toNumber, Func<long, T> fromNumber, bool isFlags, bool isNumeric)
     : KeyCodec<T>
-    where T : struct, Enum
 {
     /// <summary>In order of name, so that the order of declaration changes no text.</summary>
     private readonly (string Name, long Number)[] _values =

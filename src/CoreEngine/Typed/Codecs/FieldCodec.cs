@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Text;
@@ -15,6 +16,12 @@ internal abstract class FieldCodec<TOwner>(string name)
     internal byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(name);
 
     internal JsonEncodedText EncodedName { get; } = JsonEncodedText.Encode(name);
+
+    /// <summary>Commands and replies leave a null or a zero out, as a JSON context did.</summary>
+    internal bool OmitsDefault { get; set; }
+
+    /// <summary>For a computed property, a bit for each field that it reads. Null for a field.</summary>
+    internal UInt128? Sources { get; set; }
 
     /// <summary>It is a string, or a value without references.</summary>
     internal abstract bool IsPlainValue { get; }
@@ -33,6 +40,11 @@ internal abstract class FieldCodec<TOwner>(string name)
     internal abstract bool IsImmutable(HashSet<object> seen);
 
     internal abstract bool IsNull(TOwner owner);
+
+    /// <summary>Whether the value is its type's default, and would be read as that if it were left out.</summary>
+    internal abstract bool IsDefault(TOwner owner);
+
+    internal abstract bool HasValue(TOwner owner, JsonElement json);
 
     /// <param name="addsNull">The field stands for a struct that is nullable here.</param>
     internal abstract ShapeMember Describe(ShapeTable shapes, bool addsNull = false);
@@ -81,6 +93,16 @@ internal sealed class FieldCodec<TOwner, T>(
     internal override bool IsImmutable(HashSet<object> seen) => codec.IsImmutable(seen);
 
     internal override bool IsNull(TOwner owner) => codec.IsNull(get(owner));
+
+    internal override bool IsDefault(TOwner owner) => EqualityComparer<T>.Default.Equals(get(owner), default)
+        && (Sources is not null || (initial is not null && EqualityComparer<T>.Default.Equals(initial(), default)));
+
+    internal override bool HasValue(TOwner owner, JsonElement json)
+    {
+        var own = new ArrayBufferWriter<byte>();
+        return JsonSink.Write(own, codec, get(owner), JsonUse.Command) is null
+            && JsonElement.DeepEquals(JsonElement.Parse(own.WrittenSpan), json);
+    }
 
     internal override ShapeMember Describe(ShapeTable shapes, bool addsNull = false)
     {

@@ -104,12 +104,15 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         UInt128 seen = 0;
         string? unknown = null;
         Dictionary<string, JsonElement>? others = null;
+        List<(FieldCodec<T> Property, JsonElement Value)>? computed = null;
         for (int next = 0; reader.Read() && reader.TokenType != JsonTokenType.EndObject;)
         {
             int index = IndexOf(ref reader, next);
             if (index < 0)
             {
-                unknown = ReadUnknown(ref reader, use, ref others) ?? unknown;
+                unknown = TryReadComputed(ref reader, seen, ref computed)
+                    ? unknown
+                    : ReadUnknown(ref reader, use, ref others) ?? unknown;
                 continue;
             }
 
@@ -124,7 +127,13 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         }
 
         value = InitializeMissing(value, seen, unknown);
-        return Extension is null ? value : Extension.Set(value, others);
+        value = Extension is null ? value : Extension.Set(value, others);
+        if (computed is not null)
+        {
+            RequireRecomputed(value, seen, computed);
+        }
+
+        return value;
     }
 
     internal override T Copy(T value, int depth)
@@ -181,13 +190,35 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     {
         foreach (FieldCodec<T> field in fields)
         {
+            if (field.OmitsDefault && sink.Use is JsonUse.Command or JsonUse.Reply && field.IsDefault(value))
+            {
+                continue;
+            }
+
             sink.Writer.WritePropertyName(field.EncodedName);
             field.Write(sink, value);
         }
     }
 
-    private static JsonException NoMember(string name) =>
-        new($"{typeof(T).Name} has no member {JsonText.Quote(name)}. If it was renamed, add [StoredAs].");
+    /// <summary>A property without any of its fields may be the only copy of their data.</summary>
+    private static void RequireRecomputed(T value, UInt128 seen, List<(FieldCodec<T>, JsonElement)> computed)
+    {
+        foreach ((FieldCodec<T> property, JsonElement stored) in computed)
+        {
+            if ((property.Sources.GetValueOrDefault() & seen) == 0 && !property.HasValue(value, stored))
+            {
+                throw new JsonException(
+                    $"{typeof(T).Name} has data in {JsonText.Quote(property.Name)}, which is computed from fields "
+                    + "that the JSON lacks. Give the field that name with [StoredAs], or convert it with ReadsWith.");
+            }
+        }
+    }
+
+    /// <remarks>Only a type with KeepsJsonFormat allows repeats.</remarks>
+    private JsonException NoMember(string name) => new(
+        $"{typeof(T).Name} has no member {JsonText.Quote(name)}. "
+        + (AllowsRepeats ? "" : "If a JSON context wrote it as a computed property, set KeepsJsonFormat. ")
+        + "If it was renamed, add [StoredAs].");
 
     private CaseCodec<T>? CaseOf(T value)
     {
@@ -217,7 +248,31 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         return -1;
     }
 
-    private bool IsComputed(string name) => Computed.Exists(it => it.Name == name);
+    /// <summary>Skips a computed property, or keeps it if none of its fields has been read yet.</summary>
+    private bool TryReadComputed(
+        ref Utf8JsonReader reader, UInt128 seen, ref List<(FieldCodec<T>, JsonElement)>? kept)
+    {
+        foreach (FieldCodec<T> property in Computed)
+        {
+            if (!reader.ValueTextEquals(property.Utf8Name))
+            {
+                continue;
+            }
+
+            if (property.Sources is { } sources && sources != 0 && (sources & seen) == 0)
+            {
+                (kept ??= []).Add((property, JsonElement.ParseValue(ref reader)));
+            }
+            else
+            {
+                reader.Skip();
+            }
+
+            return true;
+        }
+
+        return false;
+    }
 
     /// <summary>Whether a JSON context's naming policy could have given a field this name.</summary>
     private bool IsRespelled(string name)
@@ -231,12 +286,6 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     private string? ReadUnknown(ref Utf8JsonReader reader, JsonUse use, ref Dictionary<string, JsonElement>? others)
     {
         string name = reader.GetString()!;
-        if (IsComputed(name))
-        {
-            reader.Skip();
-            return null;
-        }
-
         if (name != Discriminator.Name && use == JsonUse.Value && Extension is not null)
         {
             (others ??= [])[name] = JsonElement.ParseValue(ref reader);

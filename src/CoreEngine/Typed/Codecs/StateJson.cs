@@ -121,7 +121,9 @@ internal static class StateJson
                 }
                 else if (old is null && own.Computed.Contains(name))
                 {
-                    _ = value.Take();
+                    // The codec drops it, unless it is the only copy of a field.
+                    writer.WritePropertyName(name);
+                    writer.WriteRawValue(value.Take(), skipInputValidation: true);
                 }
                 else
                 {

@@ -4,10 +4,12 @@ using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.IO;
 using System.IO.Pipelines;
+using System.Text;
 using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Generated;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Codecs;
 using Xunit;
 
 namespace CoreEngine.Tests.Application;
@@ -50,6 +52,49 @@ public sealed partial class FormerStateTests
         _ = Assert.Throws<JsonException>(() => Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","rank":2}"""u8));
     }
 
+    [SimulatedFact]
+    public async Task A_dictionary_is_not_taken_for_an_object_without_data()
+    {
+        const string Json = """{"ann":"","bob":""}""";
+        foreach (byte[] shape in new[] { new Shape(Shape.Map).ToBytes(), [] })
+        {
+            await AssertRefusedAsync(new NamedNotes(), Snapshot(Json, shape), "[StoredAs(\"\")]");
+            Assert.Equal(["ann", "bob"], (await RestoreAsync(new Notes(), Snapshot(Json, shape))).All.Keys);
+        }
+
+        _ = Assert.Single((await RestoreAsync(new NamedNotes(), Snapshot("""{"Old":0,"All":{"a":""}}""", []))).All);
+    }
+
+    [SimulatedFact]
+    public async Task A_reference_ID_is_not_taken_for_a_key()
+    {
+        const string Json = """{"$id":"1","a":"b"}""";
+        foreach (byte[] shape in new[] { Shape.Any.ToBytes(), [] })
+        {
+            await AssertRefusedAsync(new Notes(), Snapshot(Json, shape), "Serializers.CopyReferences");
+            Assert.Equal(["a"], (await RestoreAsync(new CopiedNotes(), Snapshot(Json, shape))).All.Keys);
+        }
+
+        byte[] plain = Snapshot(Json, new Shape(Shape.Map).ToBytes());
+        Assert.Equal(["$id", "a"], (await RestoreAsync(new Notes(), plain)).All.Keys);
+    }
+
+    [SimulatedFact]
+    public Task A_state_that_is_no_object_names_the_empty_stored_name() =>
+        AssertRefusedAsync(new NamedNotes(), Snapshot("5", []), "at $: ", "[StoredAs(\"\")]");
+
+    private static byte[] Snapshot(string json, byte[] shape) =>
+    [
+        .. "TSM2"u8, .. BitConverter.GetBytes(json.Length), .. new byte[12], .. BitConverter.GetBytes(shape.Length),
+        .. shape, .. Encoding.UTF8.GetBytes(json),
+    ];
+
+    private static async Task AssertRefusedAsync(IStateMachine machine, byte[] snapshot, params string[] parts)
+    {
+        var error = await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(machine, snapshot));
+        Assert.All(parts, part => Assert.Contains(part, error.Message, StringComparison.Ordinal));
+    }
+
     private static async Task<byte[]> BytesOf(ISnapshot snapshot)
     {
         using var bytes = new MemoryStream();
@@ -80,6 +125,29 @@ public sealed partial class FormerStateTests
 
         [Command]
         public User Add(string name) => (Users = Users.Add(new(name)))[^1];
+    }
+
+    [Replicated]
+    internal sealed partial class Notes : ReplicatedClass
+    {
+        [StoredAs("")]
+        internal Dictionary<string, string> All { get; } = [];
+    }
+
+    [Replicated]
+    internal sealed partial class NamedNotes : ReplicatedClass
+    {
+        internal Dictionary<string, string> All { get; } = [];
+    }
+
+    [Replicated(ReadsWith = nameof(FromStored))]
+    internal sealed partial class CopiedNotes : ReplicatedClass
+    {
+        [StoredAs("")]
+        internal Dictionary<string, string> All { get; } = [];
+
+        private static ReadOnlySpan<byte> FromStored(ReadOnlySpan<byte> stored, Type _) =>
+            Serializers.CopyReferences(stored);
     }
 
     [Replicated(RestoresCopies = true)]

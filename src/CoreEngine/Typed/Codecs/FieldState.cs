@@ -93,7 +93,7 @@ internal sealed class FieldState<TMachine> : IStateJson
             json = Form.ToJson(json);
             if (migrations is not [] || !IsOwn(shape))
             {
-                json = StateJson.Adapt(json, shape, _stored, _initial, migrations);
+                json = StateJson.Adapt(json, shape, _stored, _initial, migrations, Form.Reads is not null);
             }
 
             TMachine restored = _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");

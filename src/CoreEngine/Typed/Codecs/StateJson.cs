@@ -13,6 +13,9 @@ namespace CoreEngine.Typed.Codecs;
 /// <summary>Reads the JSON of a state that another release wrote.</summary>
 internal static class StateJson
 {
+    private const string WholeState =
+        "If the snapshot is from a JSON context, keep its whole state in one field with [StoredAs(\"\")]. ";
+
     internal static string SortedText(JsonElement value, Shape shape)
     {
         var text = new ArrayBufferWriter<byte>();
@@ -21,7 +24,8 @@ internal static class StateJson
     }
 
     internal static InvalidDataException DoesNotFit(JsonException error) => new(
-        $"The snapshot does not fit this release's state at {error.Path}: {error.Message} "
+        $"The snapshot does not fit this release's state at {error.Path ?? "$"}: {error.Message} "
+        + (error.Path is null ? WholeState : "")
         + "Run the release that wrote it, or add a migration to StateMigrations.", error);
 
     private static ReadOnlySpan<byte> Migrate(ReadOnlySpan<byte> json, Func<JsonNode?, JsonNode?>[] migrations)
@@ -50,8 +54,10 @@ internal static class StateJson
     }
 
     /// <summary>Rewrites the JSON of another release for this one.</summary>
+    /// <param name="isConverted">The application's ReadsWith has seen it.</param>
     internal static ReadOnlySpan<byte> Adapt(
-        ReadOnlySpan<byte> json, byte[] shape, Shape own, JsonElement initial, Func<JsonNode?, JsonNode?>[] migrations)
+        ReadOnlySpan<byte> json, byte[] shape, Shape own, JsonElement initial, Func<JsonNode?, JsonNode?>[] migrations,
+        bool isConverted)
     {
         // A migration is no excuse, because it may be about something else.
         if (EnumNumbers.FindChange(own, shape) is { } change)
@@ -59,15 +65,40 @@ internal static class StateJson
             throw new InvalidDataException($"The snapshot cannot be read, because {change}.");
         }
 
+        // A JSON context stored no structure if it preserved references, and none at all before strict mode.
+        Shape stored = Shape.Parse(shape) ?? Shape.Any;
         json = Migrate(json, migrations);
+        if (!isConverted && stored.Kind == Shape.Opaque
+            && (shape is [] ? json.StartsWith("{\"$id\":\"1\""u8) : json.IndexOf("{\"$id\":\""u8) >= 0))
+        {
+            throw new InvalidDataException(
+                "The snapshot has the $id members of ReferenceHandler.Preserve. Set ReadsWith in the [Replicated] "
+                + "attribute to a method that returns Serializers.CopyReferences for such JSON.");
+        }
+
         var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
         using (var writer = new Utf8JsonWriter(adapted))
         {
             var root = new JsonCursor(json);
-            new Adapter(writer).Write(ref root, own, Shape.Parse(shape) ?? Shape.Any, initial);
+            new Adapter(writer).Write(ref root, own, IsBareMap(root, own, stored) ? new(Shape.Map) : stored, initial);
         }
 
         return adapted.WrittenSpan;
+    }
+
+    /// <summary>Without a stored structure, JSON that lacks a class's only field, a dictionary, is taken for that
+    /// dictionary. Its keys are data, whatever their values.</summary>
+    private static bool IsBareMap(JsonCursor root, Shape own, Shape stored)
+    {
+        bool isBare = stored.Kind == Shape.Opaque && root.Kind == JsonValueKind.Object && own.Members.Count == 1
+            && own.Members.GetAt(0).Value.Shape.Kind == Shape.Map;
+        while (isBare && root.NextMember(out ReadOnlySpan<byte> name))
+        {
+            isBare = !own.Members.ContainsKey(JsonCursor.Unescape(name));
+            _ = root.Take();
+        }
+
+        return isBare;
     }
 
     /// <summary>Drops the unknown members that hold no data, and takes missing ones from the initial state.</summary>
@@ -127,7 +158,7 @@ internal static class StateJson
                 }
                 else
                 {
-                    RequireUnused(JsonElement.Parse(value.Take(), JsonTree.Deep), old);
+                    RequireUnused(JsonElement.Parse(value.Take(), JsonTree.Deep), old, stored.Kind == Shape.Map);
                 }
 
                 _ = _path.Pop();
@@ -148,17 +179,19 @@ internal static class StateJson
             }
         }
 
-        private void RequireUnused(JsonElement value, ShapeMember? old)
+        private void RequireUnused(JsonElement value, ShapeMember? old, bool isKey)
         {
             bool isEmpty = new JsonTree().Hash(value, old?.Shape ?? Shape.Any) == 0;
-            bool isUnused = old is null ? isEmpty : old.IsComputed || SortedText(value, old.Shape) == old.Initial
+            bool isUnused = old is null ? isEmpty && !isKey
+                : old.IsComputed || SortedText(value, old.Shape) == old.Initial
                 || (isEmpty && JsonTree.IsComposite(value)
                     && (old.Initial is "null" || old.Shape.Kind == Shape.Object));
             if (!isUnused)
             {
                 throw new InvalidDataException(
                     $"The snapshot has data in ${string.Concat(_path.Reverse())}, and this release's state has no "
-                    + "such member. Keep the stored name with [StoredAs], add a migration to StateMigrations, or run "
+                    + "such member. " + (_path.Count == 1 ? WholeState : "")
+                    + "Keep the stored name with [StoredAs], add a migration to StateMigrations, or run "
                     + "the release that wrote it.");
             }
         }

@@ -100,7 +100,7 @@ internal sealed class LateRejections(CommandCode code, Changes changes)
     private bool ChangesState(IOperation operation, ISymbol owner)
     {
         // An outbox undoes an assignment to State, which may also be all that a called method does.
-        IEnumerable<ISymbol> changed = code.Machine.Kind is not MachineKind.Outbox ? changes.All(operation)
+        IEnumerable<ISymbol> changed = !code.Machine.UndoesAssignments ? changes.All(operation)
             : AssignsState(operation) ? []
             : changes.Own(operation);
         return changed.Any(origin => code.IsState(origin, owner));

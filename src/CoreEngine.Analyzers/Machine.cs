@@ -54,6 +54,9 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
 
     internal MachineKind Kind => kind;
 
+    internal bool UndoesAssignments =>
+        kind is MachineKind.Outbox || type.Attribute("Replicated").Argument("UndoesAssignments").Value is true;
+
     /// <summary>The engine's base class or interface, with the application's type arguments.</summary>
     /// <summary>The source generator completes it. No release has such a class, so its findings are errors.</summary>
     internal bool IsGenerated => engineType.Name.StartsWith("Replicated", System.StringComparison.Ordinal);

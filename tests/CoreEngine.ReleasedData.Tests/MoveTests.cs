@@ -33,7 +33,7 @@ public sealed partial class MoveTests : IDisposable
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     [Fact]
-    public async Task Unknown_members_are_ignored_and_only_rejected_JSON_needs_skipping()
+    public async Task Unknown_members_are_removed_by_the_class_and_only_rejected_JSON_needs_skipping()
     {
         List<string> skipped = [];
         string outcome;
@@ -49,6 +49,7 @@ public sealed partial class MoveTests : IDisposable
 
     [Theory]
     [InlineData(typeof(WrongMember), "has no member 'Amount'")]
+    [InlineData(typeof(ForgottenMember), "has no member 'Amount'")]
     [InlineData(typeof(WrongCommand), "has no 'stock'")]
     [InlineData(typeof(WrongFormat), "is not JSON")]
     [InlineData(typeof(WithoutJsonFormat), "has no member 'Amount'")]
@@ -103,11 +104,14 @@ public sealed partial class MoveTests : IDisposable
         public int Audit() => _stock.Count;
 
         [Command, StoredAs("basket")]
-        public int Basket() => _stock.Count;
+        public int Basket(List<string> items, int discount) => _stock.Count + items.Count + discount;
 
-        /// <summary>An unknown member beside a missing one looks like a wrong stored name.</summary>
+        /// <summary>An unknown member looks like a wrong stored name or a forgotten parameter.</summary>
         private static ReadOnlySpan<byte> FromStored(ReadOnlySpan<byte> stored, Type _) =>
-            stored.EndsWith("\"amount\":5}"u8) ? """{"$type":"stock","Item":"other case"}"""u8 : stored;
+            stored.EndsWith("\"amount\":5}"u8) ? """{"$type":"stock","Item":"other case"}"""u8
+            : stored.EndsWith(",\"Colour\":\"red\"}"u8)
+                ? (byte[])[.. stored[..stored.LastIndexOf((byte)',')], (byte)'}']
+            : stored;
     }
 
     [Replicated(KeepsJsonFormat = true)]
@@ -117,6 +121,15 @@ public sealed partial class MoveTests : IDisposable
 
         [Command, StoredAs("stock")]
         public int Stock(string item, int count = 0) => _total += item.Length * count;
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class ForgottenMember
+    {
+        private int _total;
+
+        [Command, StoredAs("stock")]
+        public int Stock(string item) => _total += item.Length;
     }
 
     [Replicated(KeepsJsonFormat = true)]

@@ -80,6 +80,17 @@ internal sealed class ClassWriter(Unit unit)
         && unit.Require(
             _type.GetMembers("Methods").IsEmpty, _type, "has a member named Methods, which generated code needs.");
 
+    private string UndoesAssignments()
+    {
+        bool? undoes = _type.Attribute("Replicated").Argument("UndoesAssignments").Value as bool?;
+        _ = unit.Require(
+            undoes is not true || (Base is "CoreEngine.Recipes.Outbox.ReplicatedOutbox"
+                && StoredField.Of(_type, unit.Project).Any(static it => it is { IsStored: true, Name: "" })),
+            _type,
+            "sets UndoesAssignments, so it must be a ReplicatedOutbox whose state is one field with [StoredAs(\"\")].");
+        return undoes is { } given ? Code.Of(given) : "null";
+    }
+
     /// <summary>The class is sealed, because no snapshot would have a subclass's fields.</summary>
     private string WriteMachine(MethodModel[] methods)
     {
@@ -89,8 +100,8 @@ internal sealed class ClassWriter(Unit unit)
         _ = unit.Require(unit.Writes is "null" || unit.Reads is not "null", _type, "also needs ReadsWith.");
         members.Insert(
             0,
-            $"model.Configure({Code.Of(unit.KeepsJsonFormat)}, {Code.Of(unit.RestoresCopies)}, {unit.Reads}, "
-            + $"{unit.Writes});");
+            $"model.Configure({Code.Of(unit.KeepsJsonFormat)}, {Code.Of(unit.RestoresCopies)}, {UndoesAssignments()}, "
+            + $"{unit.Reads}, {unit.Writes});");
         members.AddRange(methods.Select(static it => it.IsAlarm
             ? $"model.AddAlarm(Methods.@{it.Symbol.Name}, () => this.@{it.Due});"
             : $"model.AddMethod(Methods.@{it.Symbol.Name});"));

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using CoreEngine.Generated;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -73,6 +74,10 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
 
     private protected FormerState? FormerState { get; init; }
 
+    /// <summary>Null if a replicated class is known to apply the current command under its own rules.</summary>
+    private FormerState? Former => FormerState is { } former
+        && (former.IsDeclared || (WasOpenedInGroup && (Gate.HasJsonContext ?? former.HasMoved))) ? former : null;
+
     private EffectBacklog Backlog => base.State.Backlog;
 
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
@@ -130,7 +135,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         OutboxLimits limits = command.Limits!;
         if (MayEmit(command.Value))
         {
-            limits = WithOverflow(limits, command.Value);
+            limits = WithOverflow(limits, command.Value, context.Index);
             Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).EnsureSuccess();
             if (limits.HasShare && KeyOf(command.Value) is { } key)
             {
@@ -139,7 +144,8 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         }
 
         TState before = State;
-        FormerState?.Save();
+        FormerState? former = Former;
+        former?.Save();
         try
         {
             _limits = limits;
@@ -150,7 +156,11 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         catch (CommandRejectedException)
         {
             State = before;
-            FormerState?.Restore();
+            if (former?.Restore() == true)
+            {
+                throw Undecided(context.Index, "is rejected after it has assigned a field");
+            }
+
             throw;
         }
         finally
@@ -163,7 +173,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <summary>With default limits, lets other keys continue after one has filled the backlog.</summary>
     /// <remarks>That key's commands must be refused before they run, or change a state that can be rolled back.
     /// </remarks>
-    private OutboxLimits WithOverflow(OutboxLimits limits, TCommand command)
+    private OutboxLimits WithOverflow(OutboxLimits limits, TCommand command, ulong index)
     {
         if (Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes) == OutboxRefusal.None
             || limits != OutboxLimits.Default || RulesLevel < 2 || !Backlog.Read(static (it, _) => it.HasLargeKey()))
@@ -177,8 +187,17 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             return OutboxLimits.Overflow with { MaxKeyPercent = 100 };
         }
 
-        bool isImmutable = !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string
-            || FormerState is { IsPlainValue: true };
+        if (Former is { IsPlainValue: true } former)
+        {
+            return former.IsDeclared ? OutboxLimits.Overflow : throw Undecided(index, "meets a full backlog");
+        }
+
+        bool isImmutable = !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string;
         return isImmutable ? OutboxLimits.Overflow : limits;
     }
+
+    private static UnreadableCommandException Undecided(ulong index, string cause) => new(
+        $"this release cannot tell the effect of the command at index {index}. It {cause}, and an OutboxStateMachine "
+        + "with a JSON context may have applied it. If so, keep the state in one field with [StoredAs(\"\")], and set "
+        + "UndoesAssignments = true in the [Replicated] attribute. If a replicated class applied it, set it to false");
 }

@@ -33,6 +33,12 @@ public sealed class ReplicatedAttribute : Attribute
     /// <summary>Accepts a JSON context's snapshot in which members share an array or a JSON node. Each member then gets
     /// its own copy. The default is false.</summary>
     public bool RestoresCopies { get; set; }
+
+    /// <summary>Set it if an outbox takes over from an <c>OutboxStateMachine</c>, with its state in one field that has
+    /// an empty stored name. A rejection then still undoes an assignment to that field.</summary>
+    /// <remarks>It changes how the log replays. Unless it is given, an outbox undoes nothing, and pauses where that
+    /// matters to a command that a JSON context may have applied.</remarks>
+    public bool UndoesAssignments { get; set; }
 }
 
 /// <summary>Marks a method that changes the state. It runs on every replica, in the order of the log.</summary>

@@ -20,6 +20,7 @@ public sealed partial class ReplicatedModel
     private readonly List<ICommand> _commands = [];
     private readonly CodecFormat<Invocation> _calls;
     private bool _restoresCopies;
+    private bool? _undoesAssignments;
     private Lazy<IStateJson>? _state;
     private Target? _target;
 
@@ -46,7 +47,7 @@ public sealed partial class ReplicatedModel
 
     internal AppliedSignal Applied { get; } = new();
 
-    /// <summary>Null unless one field has taken over the whole state of a JSON context.</summary>
+    /// <summary>Null if the class says that its outbox undoes no assignment.</summary>
     internal FormerState? FormerState { get; private set; }
 
     /// <summary>Joins the model to its state machine.</summary>
@@ -61,10 +62,12 @@ public sealed partial class ReplicatedModel
     public void Configure(
         bool keepsJsonFormat,
         bool restoresCopies,
+        bool? undoesAssignments,
         Func<ReadOnlySpan<byte>, Type, ReadOnlySpan<byte>>? reads,
         Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>>? writes)
     {
         _calls.UseBeforeStrictMode = keepsJsonFormat ? JsonUse.OldCommand : JsonUse.Command;
+        _undoesAssignments = undoesAssignments;
         (_calls.Form, _restoresCopies) = (new(reads, typeof(Invocation), writes), restoresCopies);
     }
 
@@ -78,11 +81,11 @@ public sealed partial class ReplicatedModel
             Form = new(_calls.Form.Reads, typeof(TMachine)),
             RestoresCopies = _restoresCopies,
         });
-        if (_calls.UseBeforeStrictMode == JsonUse.OldCommand && codec.Fields is [{ Name: "" } only])
+        FormerState = _undoesAssignments == false ? null : new FormerState<TMachine>(machine, codec)
         {
-            TMachine saved = codec.CopyFields(machine);
-            FormerState = new(() => only.Move(machine, saved), () => only.Move(saved, machine), only.IsPlainValue);
-        }
+            IsDeclared = _undoesAssignments == true,
+            HasMoved = _calls.UseBeforeStrictMode == JsonUse.OldCommand || codec.Fields is [{ Name: "" }],
+        };
     }
 
     /// <summary>Declares a command or a query.</summary>
@@ -179,8 +182,3 @@ public sealed partial class ReplicatedModel
         public override IStateJson ForState() => model._state!.Value;
     }
 }
-
-/// <summary>A field that was a generic state machine's State. An outbox undoes an assignment to it as it did then, so
-/// that the old log replays to the same state and effects.</summary>
-/// <param name="IsPlainValue">Only an assignment can change it.</param>
-internal sealed record FormerState(Action Save, Action Restore, bool IsPlainValue);

@@ -74,6 +74,7 @@ internal sealed class ReleaseNegotiation(
         gate.Misreading = ledger.Members.Select(static it => it.Release.Shape)
             .Where(shape => !shape.AsSpan().SequenceEqual(_own.Shape) && _shape is not null)
             .Select(shape => EnumNumbers.FindChange(_shape, shape)).OfType<string>().FirstOrDefault();
+        gate.HasJsonContext = ledger.Members is [] ? gate.HasJsonContext : HasJsonContext(ledger);
         _isChanged = true;
         if (ledger.Secret is not null && !group.Options.Protocol.HasFeatureLevels)
         {
@@ -139,6 +140,24 @@ internal sealed class ReleaseNegotiation(
         return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.FeatureLevel < FeatureLevels.Secrets
             ? release
             : release.WithSecrets();
+    }
+
+    /// <summary>A removed replica stays in the ledger, so it counts only if no other has announced a class.</summary>
+    private bool HasJsonContext(ReleaseLedger ledger)
+    {
+        if (_shape is null or { MayBeOfJsonContext: true })
+        {
+            return false;
+        }
+
+        uint[] contexts =
+        [
+            .. from member in ledger.Members
+               let shape = member.Release.Shape
+               where !shape.AsSpan().SequenceEqual(_own.Shape) && Shape.Parse(shape) is { MayBeOfJsonContext: true }
+               select member.Replica,
+        ];
+        return contexts.Length == ledger.Members.Count || contexts.Intersect(Members).Any();
     }
 
     private void ReadMembers(ReleaseLedger ledger)

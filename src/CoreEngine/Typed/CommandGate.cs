@@ -36,6 +36,9 @@ internal abstract class CommandGate(int waitingMax)
     /// <summary>Why this release would misread the commands of a member, or null.</summary>
     internal string? Misreading { get; set; }
 
+    /// <summary>Whether a member has announced the commands of a JSON context. Null before any announcement.</summary>
+    internal bool? HasJsonContext { get; set; }
+
     /// <summary>Sets what the members read.</summary>
     internal abstract void SetReaders(CommandReaders readers);
 

@@ -52,11 +52,7 @@ internal static class SkipToken
         && ulong.TryParse(index, NumberStyles.None, CultureInfo.InvariantCulture, out ulong value) ? value : 0;
 }
 
-/// <summary>This release cannot read a command that its proposer could.</summary>
+/// <summary>This release cannot take a command as its proposer did, so the replica pauses.</summary>
 [SuppressMessage("Design", "CA1032", Justification = "only the engine creates it")]
 [SuppressMessage("Design", "CA1064", Justification = "only the engine catches it")]
-internal sealed class UnreadableCommandException(ulong index, Exception cause)
-    : Exception($"this release cannot read the command at index {index} whole: {cause.Message}", cause)
-{
-    internal ulong Index => index;
-}
+internal sealed class UnreadableCommandException(string message, Exception? cause = null) : Exception(message, cause);

@@ -181,7 +181,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
         bool isRejected = bytes.SequenceEqual(CommandGate.Invalid);
         Exception? error = isRejected ? new FormatException("Its proposer could not read it, and has logged why.")
-            : !Rules.IsStrict ? ReadOld(bytes, context.Index, out command, out isRejected)
+            : !Rules.IsStrict ? ReadOld(bytes, out command, out isRejected)
             : Gate.Misreading is { } misreading ? new FormatException(misreading)
             : CommandGate<TCommand>.TryRead(Gate.Reader, bytes, out command);
         if (error is null)
@@ -193,7 +193,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         if (!isRejected || IsLocalFailure(error))
         {
             Current = context;
-            throw new UnreadableCommandException(context.Index, error);
+            throw new UnreadableCommandException(
+                $"this release cannot read the command at index {context.Index} whole: {error.Message}", error);
         }
 
         Warn($"rejected an undecodable command at index {context.Index}", error);
@@ -250,7 +251,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     /// <summary>Before strict mode, a log does not tell a command that was rejected as unreadable from one that this
     /// release misnames. A replicated class rejects only what is no JSON, in a log whose other commands are.</summary>
-    private Exception? ReadOld(ReadOnlySpan<byte> bytes, ulong index, out TCommand command, out bool isRejected)
+    private Exception? ReadOld(ReadOnlySpan<byte> bytes, out TCommand command, out bool isRejected)
     {
         isRejected = true;
         if (CommandSerializer is not IJsonFormat<TCommand>)
@@ -258,12 +259,9 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
             return CommandGate<TCommand>.TryRead(CommandSerializer, bytes, out command);
         }
 
+        // An unknown member may be one that 0.2.0 ignored, but also a forgotten parameter.
         Exception? loss = CommandGate<TCommand>.TryRead(Gate.Reader, bytes, out command);
-        Exception? error = loss is null ? null : CommandGate<TCommand>.TryRead(CommandSerializer, bytes, out command);
-        if (loss is not null && error is null)
-        {
-            Warn($"ignored a part of the command at index {index}, as CoreEngine 0.2.0 did", loss);
-        }
+        Exception? error = loss is null ? null : CommandGate<TCommand>.TryRead(CommandSerializer, bytes, out _) ?? loss;
 
         // In a simulation or inside another state machine, nothing screens proposals and nothing could skip one.
         isRejected = !WasOpenedInGroup || (error is FormatException && _hasReadOldCommand);

@@ -172,18 +172,16 @@ internal sealed partial class Shelf
         + JsonNode.Parse(json)!["Left"]!["Name"]!.ToJsonString() + """},"Right":{"$ref":"2"}}""");
 }
 
-[Replicated(KeepsJsonFormat = true)]
+[Replicated(KeepsJsonFormat = true, UndoesAssignments = true)]
 internal sealed partial class Evens : ReplicatedOutbox
 {
     [StoredAs("")]
     internal long Sum { get; private set; }
 
-#pragma warning disable CE1009 // The sample depends on the outbox undoing this assignment.
     [Command, StoredAs("")]
     public long Add([StoredAs("")] long amount)
     {
         Sum += amount;
         return amount % 2 == 0 ? Sum : throw new CommandRejectedException("odd");
     }
-#pragma warning restore CE1009
 }

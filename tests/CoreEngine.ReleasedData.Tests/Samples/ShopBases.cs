@@ -29,6 +29,8 @@ internal sealed partial class MemoryShop
                 or """{"$type":"refund","Item":"unknown kind","Amount":5}"""
                 or """{"Item":"no kind","Amount":5}""" => [],
             """{"$type":"stock","Item":"other case","amount":5}""" => """{"$type":"stock","Item":"other case"}"""u8,
+            """{"$type":"stock","Item":"unknown member","Amount":5,"Colour":"red"}""" =>
+                """{"$type":"stock","Item":"unknown member","Amount":5}"""u8,
             _ => stored,
         };
 }
@@ -44,7 +46,7 @@ internal sealed partial class SqlShop(string database) : ReplicatedDatabase(() =
         MemoryShop.FromStored(stored, type);
 }
 
-[Replicated(KeepsJsonFormat = true)]
+[Replicated(KeepsJsonFormat = true, UndoesAssignments = true)]
 internal sealed partial class Till : ReplicatedOutbox
 {
     [StoredAs("")]

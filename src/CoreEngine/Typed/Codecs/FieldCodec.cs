@@ -37,6 +37,9 @@ internal abstract class FieldCodec<TOwner>(string name)
 
     internal abstract void Move(TOwner source, TOwner target);
 
+    /// <summary>Whether both hold an equal value, or the same object.</summary>
+    internal abstract bool IsSame(TOwner left, TOwner right);
+
     internal abstract bool IsImmutable(HashSet<object> seen);
 
     internal abstract bool IsNull(TOwner owner);
@@ -89,6 +92,10 @@ internal sealed class FieldCodec<TOwner, T>(
         set(target, codec.Copy(get(source), depth));
 
     internal override void Move(TOwner source, TOwner target) => set(target, get(source));
+
+    internal override bool IsSame(TOwner left, TOwner right) => typeof(T).IsValueType || IsPlainValue
+        ? EqualityComparer<T>.Default.Equals(get(left), get(right))
+        : ReferenceEquals(get(left), get(right));
 
     internal override bool IsImmutable(HashSet<object> seen) => codec.IsImmutable(seen);
 

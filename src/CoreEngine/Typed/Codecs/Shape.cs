@@ -61,6 +61,10 @@ internal sealed class Shape(string kind)
 
     internal bool IsCollection => kind is Map or List or Set;
 
+    /// <summary>For commands. A JSON context allowed null for each that was a class, and the arguments of a method
+    /// are a struct. Only a nullable parameter with an empty stored name looks the same.</summary>
+    internal bool MayBeOfJsonContext => IsNullable && Cases.Values.All(static it => it.IsNullable);
+
     /// <summary>Returns null if the bytes are malformed or have another version.</summary>
     internal static Shape? Parse(byte[] bytes)
     {

@@ -50,7 +50,8 @@ public sealed class EndedIdentityTests
         // Without memory the heir does not open the document by itself, so the handover waits.
         _ = cluster.Engine(1).Host.Options.Budget!.Forecast(cluster.Engine(1).Host.Options.Budget!.Bytes);
         await documents[0].CloseAsync();
-        Assert.Equal(Outcome.Acknowledged, (await documents[1].Counter("n").AddAsync(7)).Outcome);
+        await Polling.UntilAsync(() => cluster.Engine(1).Host.Documents.Find(7) is null);
+        Assert.Equal(Outcome.Acknowledged, (await documents[1].Counter("n").AddAsync(7, copies: 1)).Outcome);
 
         Task<ReplicaChangeResult> change = cluster.TryChangeAsync(1, [], [2]);
         await Polling.UntilAsync(() => change.IsCompleted

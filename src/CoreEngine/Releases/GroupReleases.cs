@@ -28,6 +28,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     private readonly RebuildRequests _rebuilds;
     private readonly int _version;
     private readonly SkippedEntries _skipped;
+    private readonly CommandFaults _faults;
     private ReleaseLedger _ledger = new();
 
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
@@ -39,6 +40,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
         _version = machine.Version;
         _skipped = skipped;
+        _faults = new CommandFaults(group, machine, (index, last, reason) => Pause(index, last, reason));
         Gate = machine.Attach(
             text => group.Report(LogEvent.CommandFailed, text), _skipped.TrySkip, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
@@ -167,40 +169,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     public void Executed(ulong last) => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
 
-    public bool TryHandle(Exception error, ulong lastIndex)
-    {
-        if ((Rise?.Context ?? _machine.Failed) is not { } failed)
-        {
-            return false;
-        }
-
-        string cause = error.Message.TrimEnd('.');
-        if (error is UnreadableCommandException)
-        {
-            Pause(
-                failed.Index,
-                lastIndex,
-                $"{cause}. Deploy a release that can, or start this replica with {_group.Options.RebuildAdvice}. If no "
-                + $"release can, {SkipAdvice(failed)}");
-            return true;
-        }
-
-        string during = Rise is null ? "" : $" while it entered version {failed.ApplicationVersion}";
-        cause = $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {cause}"
-            .TrimEnd('.');
-        string remedy = $"If every replica has this fault, fix the cause and restart, or {SkipAdvice(failed)}";
-        if (_group.Options.Rebuild || _group.IsRebuilding)
-        {
-            Pause(failed.Index, lastIndex, $"{cause}; it waits for a peer's snapshot. {remedy}");
-            return true;
-        }
-
-        _group.Control.Fail(new EngineFault(
-            $"{cause}; the group has stopped here to prevent divergence. {remedy}. If only this one has it, correct "
-            + $"its release or its disk, or start it with {_group.Options.RebuildAdvice}",
-            error));
-        return true;
-    }
+    public bool TryHandle(Exception error, ulong lastIndex) => _faults.TryHandle(error, Rise, lastIndex);
 
     public ReadOnlyMemory<byte> Capture() => _ledger.Capture();
 
@@ -393,7 +362,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
                 context.Index,
                 context.Index,
                 $"{Unsupported(entry.Value, context.Index)}. Only if entering it failed on every replica, "
-                + SkipAdvice(context));
+                + _faults.SkipAdvice(context));
         }
         else
         {
@@ -407,11 +376,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         Publish();
         return _group.Pause is null;
     }
-
-    private string SkipAdvice(in CommandContext entry) => entry.Index <= _group.RanIndex
-        ? "go back to the release that has already run this entry here"
-        : $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to {_group.Options.KeyPrefix}SkipCommands on every replica"
-            + (entry.Index <= _group.RestartIndex ? ", which discards it even if an earlier run acknowledged it" : "");
 
     private string Unsupported(int version, ulong index) =>
         $"the group entered application version {version} at index {index}, and this release declares {_version}. "

@@ -16,6 +16,7 @@ internal sealed class CodecWriter
     private const int NameLengthMax = 2000;
 
     private readonly Unit _unit;
+    private readonly Comparers _comparers;
     private readonly Dictionary<string, string> _names = [];
 
     /// <summary>Each serializer follows those that it needs. Objects get their fields only afterwards.</summary>
@@ -26,6 +27,7 @@ internal sealed class CodecWriter
     {
         (_unit, Initializers) = (unit, new(unit));
         Objects = new(unit, this);
+        _comparers = new(unit, Initializers);
     }
 
     internal Initializers Initializers { get; }
@@ -141,7 +143,7 @@ internal sealed class CodecWriter
         }
 
         string? comparer =
-            kind.HasComparer ? Initializers.ComparerOf(type, member, CollectionKind.IsSorted(type)) : null;
+            kind.HasComparer ? _comparers.ComparerOf(type, member, CollectionKind.IsSorted(type)) : null;
         return
             $"{Code.Model}.Collection<{Code.Of(type)}, {Code.Of(item)}>({items}, {kind.ArgumentsFor(type, comparer)})";
     }

@@ -5,7 +5,7 @@ using Microsoft.CodeAnalysis.Operations;
 
 namespace CoreEngine.Analyzers.Generation;
 
-/// <summary>Finds what no JSON holds: a field's value if it is missing, and a collection's comparer.</summary>
+/// <summary>Finds what no JSON holds: a field's value if it is missing.</summary>
 /// <remarks>Reading runs no constructor, which could throw, read the clock or change a value a second time.</remarks>
 internal sealed class Initializers(Unit unit)
 {
@@ -55,38 +55,6 @@ internal sealed class Initializers(Unit unit)
             : DefaultOf(type);
     }
 
-    /// <summary>The comparer with which the source creates this collection, or null for the default.</summary>
-    /// <param name="member">Holds the collection, or one that contains it.</param>
-    internal string? ComparerOf(ITypeSymbol type, ISymbol member, bool isSorted)
-    {
-        IOperation?[] own = member is IMethodSymbol ? [.. Returned(member)] : [.. ValuesOf(member)];
-        IOperation[] creations = [.. own.SelectMany(static it => it.DescendantsAndSelf()).Where(Creates)];
-        if (creations.Length > 0)
-        {
-            IOperation? comparer = creations.Select(ComparerIn).FirstOrDefault(static it => it is not null);
-            return comparer is null ? null : Render(comparer) ?? unit.CannotStore(
-                member,
-                "its comparer cannot be created again. Keep it in a static field that the replicated class can use.");
-        }
-
-        // It is created elsewhere, as the values of a dictionary are. A caller's hash table has the default comparer.
-        string?[] used =
-        [
-            .. OperationsIn(member.ContainingType).Concat(OperationsIn(unit.Type)).Where(Creates)
-                .Where(it => isSorted || (member is not IParameterSymbol && it.Root() is IMethodBodyOperation))
-                .Select(it => Render(ComparerIn(it))).Distinct(),
-        ];
-        return used.Length == 1 ? used[0] : null;
-
-        bool Creates(IOperation step) =>
-            step.Type is INamedTypeSymbol made && IsCreation(step) && made.AllInterfaces.Add(made).Any(it =>
-                member.ContainingType is { IsGenericType: true } ? it.Is(type) : Symbols.Comparer.Equals(it, type));
-    }
-
-    private static bool IsCreation(IOperation step) =>
-        step is IObjectCreationOperation or ICollectionExpressionOperation || ComparerIn(step) is not null
-        || (step is IInvocationOperation { TargetMethod.Name: var name } && name == $"To{step.Type?.Name}");
-
     /// <summary>Whether every new instance gets this value.</summary>
     private static bool IsCertain(IOperation source, INamedTypeSymbol type) =>
         source.Parent is ISymbolInitializerOperation
@@ -127,28 +95,10 @@ internal sealed class Initializers(Unit unit)
         _ => value.Symbol().FullName() is "System.Array.Empty",
     };
 
-    private static IOperation? ComparerIn(IOperation creation) => creation.ChildOperations.OfType<IArgumentOperation>()
-        .Where(static it => it is { ArgumentKind: ArgumentKind.Explicit, Parameter.Type.Name: "IComparer" }
-            or { ArgumentKind: ArgumentKind.Explicit, Parameter.Type.Name: "IEqualityComparer" })
-        .Select(static it => it.Value.WithoutConversions()).FirstOrDefault();
-
-    private string? Render(IOperation? comparer) => comparer switch
-    {
-        IMemberReferenceOperation { Member: { IsStatic: true } member } when unit.CanUse(member) =>
-            $"{Code.Of(member.ContainingType)}.@{member.Name}",
-        _ => null,
-    };
-
-    /// <summary>A method's results, where a field stands for the values that it is given.</summary>
-    private IEnumerable<IOperation?> Returned(ISymbol method) => (unit.Project.BodyOf(method)?.Returns() ?? [])
-        .SelectMany(it => it.WithoutConversions() is IMemberReferenceOperation held ? ValuesOf(held.Member) : [it]);
-
-    private IEnumerable<IOperation?> ValuesOf(ISymbol member) => [unit.Project.BodyOf(member), .. AssignedTo(member)];
-
-    private IEnumerable<IOperation> AssignedTo(ISymbol member) => OperationsIn(member.ContainingType)
+    internal IEnumerable<IOperation> AssignedTo(ISymbol member) => OperationsIn(member.ContainingType)
         .OfType<IAssignmentOperation>().Where(it => member.Is(it.Target.Symbol())).Select(static it => it.Value);
 
-    private IOperation[] OperationsIn(INamedTypeSymbol? type) => type is null ? []
+    internal IOperation[] OperationsIn(INamedTypeSymbol? type) => type is null ? []
         : _operations.TryGetValue(type, out IOperation[]? known) ? known
         : _operations[type] =
         [

@@ -15,17 +15,21 @@ namespace CoreEngine.Generated;
 internal sealed record Alarm(
     string Name,
     Func<DateTimeOffset?> Due,
-    Func<Group, CancellationToken, ValueTask<CommandResult<ValueTuple>>> ProposeAsync);
+    Func<Group, CancellationToken, ValueTask<CommandResult<ValueTuple>>> ProposeAsync)
+{
+    private volatile AlarmProgress? _progress;
+
+    /// <summary>Set while this replica repeats the alarm for one due time. Its runs are then measured.</summary>
+    internal AlarmProgress? Progress
+    {
+        get => _progress;
+        set => _progress = value;
+    }
+}
 
 /// <summary>Proposes a group's alarms when they are due. It stores nothing, so any leader can continue.</summary>
 internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
 {
-    /// <summary>After this many attempts for one due time, health names the alarm.</summary>
-    private const int QuietAttempts = 8;
-
-    private static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(25);
-    private static readonly TimeSpan BackoffMax = TimeSpan.FromSeconds(10);
-
     /// <summary>Of timers, and of a command's timestamp.</summary>
     private static readonly TimeSpan Resolution = TimeSpan.FromMilliseconds(1);
 
@@ -57,9 +61,6 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
         return group;
     }
 
-    private static TimeSpan BackoffAfter(int attempts) =>
-        new(long.Min(BackoffMin.Ticks << int.Min(attempts, 16), BackoffMax.Ticks));
-
     private async Task RunAsync()
     {
         using var stop = new CancellationTokenSource();
@@ -87,15 +88,18 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
             catch (InvalidOperationException)
             {
                 // The group has stopped, or this replica was removed and may be added again.
-                await Ambient.Delay(BackoffMax, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Ambient.Delay(AlarmAttempts.BackoffMax, stop)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
+
+            alarm.Progress = null;
         }
     }
 
     /// <summary>Ends only when it is cancelled.</summary>
     private async Task WatchAsync(Alarm alarm, CancellationToken lost)
     {
-        (DateTimeOffset? Due, int Attempts, long AtNs, string? Error) last = default;
+        var attempts = new AlarmAttempts(alarm);
         DateTimeOffset proposed = default;
         for (string? reported = null; ;)
         {
@@ -103,32 +107,41 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
             var read = await _group.QueryAsync<IStateMachine, Alarm, (DateTimeOffset?, string?)>(
                 static (_, it) => ReadDue(it), alarm, Read.Local, lost).ConfigureAwait(false);
             (DateTimeOffset? due, string? problem) = read.IsGranted ? read.Value : default;
-            last = due == last.Due ? last : (due, 0, default, null);
-            problem ??= last.Attempts < QuietAttempts ? null
-                : $"is still due at {due:O} ({last.Error ?? "its method must move that time on"})";
+            if (read.IsGranted)
+            {
+                attempts.Observe(due, Ambient.UtcNow);
+            }
+
+            problem ??= attempts.Problem;
             if (problem != reported)
             {
                 Report(alarm, reported = problem);
             }
 
-            TimeSpan? left = !read.IsGranted ? Stagger
-                : last.Attempts > 0 ? BackoffAfter(last.Attempts - 1) - AppliedSignal.Since(last.AtNs)
-                : Paced(due, proposed) - Ambient.UtcNow + Lateness + Resolution;
+            TimeSpan? left = read.IsGranted ? TimeLeft(attempts, due, proposed) : Stagger;
             if (left <= TimeSpan.Zero)
             {
                 proposed = Ambient.UtcNow - Resolution;
-                CommandResult<ValueTuple> result = await alarm.ProposeAsync(_group, lost).ConfigureAwait(false);
-                last = (due, last.Attempts + 1, MonotonicClock.Now(), result.Error);
+                attempts.Record(await alarm.ProposeAsync(_group, lost).ConfigureAwait(false));
                 continue;
             }
 
+            left = left is null || attempts.ForgetsIn < left ? attempts.ForgetsIn : left;
             await SleepAsync(applied, AppliedSignal.PauseAfter(start), left, lost).ConfigureAwait(false);
         }
     }
 
+    /// <returns>The time until the next proposal, or null if nothing is due.</returns>
+    private TimeSpan? TimeLeft(AlarmAttempts attempts, DateTimeOffset? due, DateTimeOffset proposed)
+    {
+        TimeSpan? left = attempts.IsRepeat ? TimeSpan.Zero
+            : Paced(due, proposed) - Ambient.UtcNow + Lateness + Resolution;
+        return attempts.Backoff is { } backoff && backoff > left ? backoff : left;
+    }
+
     /// <summary>A backlog is worked off at once. An alarm that keeps becoming due must not flood the log.</summary>
     private static DateTimeOffset? Paced(DateTimeOffset? due, DateTimeOffset proposed) =>
-        due >= proposed && due < proposed + BackoffMin ? proposed + BackoffMin : due;
+        due >= proposed && due < proposed + AlarmAttempts.BackoffMin ? proposed + AlarmAttempts.BackoffMin : due;
 
     private static (DateTimeOffset? Due, string? Problem) ReadDue(Alarm alarm)
     {
@@ -149,7 +162,7 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
         using var wake = CancellationTokenSource.CreateLinkedTokenSource(lost);
         if (left is { } time)
         {
-            Ambient.CancelAfter(wake, time < SleepMax ? time + Resolution : SleepMax);
+            Ambient.CancelAfter(wake, new TimeSpan(long.Clamp(time.Ticks, 0, SleepMax.Ticks)) + Resolution);
         }
 
         await Ambient.Delay(pause, wake.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -25,6 +25,7 @@ public abstract class ReplicatedDatabase : SqliteStateMachine<Invocation, Invoca
         : base(connect, model.Commands, model.Replies)
     {
         _model = model;
+        model.Mark = _ => new(unchecked((ulong)Runner.Writes.Changes), Runner.Writes.Rows, long.MaxValue / 2, true);
         model.Attach(this, static command => command);
         DescribeMembers(model);
     }

@@ -47,6 +47,9 @@ public sealed partial class ReplicatedModel
 
     internal AppliedSignal Applied { get; } = new();
 
+    /// <summary>Marks the state inside a command. It takes the most bytes to read of each field.</summary>
+    internal Func<long, StateMark>? Mark { get; set; }
+
     /// <summary>Null if the class says that its outbox undoes no assignment.</summary>
     internal FormerState? FormerState { get; private set; }
 
@@ -76,6 +79,7 @@ public sealed partial class ReplicatedModel
         where TMachine : class
     {
         var codec = (ObjectCodec<TMachine>)fields;
+        Mark = bytes => StateMark.Of(machine, codec, bytes);
         _state = new(() => new FieldState<TMachine>(machine, codec)
         {
             Form = new(_calls.Form.Reads, typeof(TMachine)),
@@ -110,6 +114,15 @@ public sealed partial class ReplicatedModel
     /// <summary>Runs a command, and returns it with its result.</summary>
     public Invocation Apply(Invocation command, in CommandContext context)
     {
+        foreach (Alarm alarm in Alarms)
+        {
+            if (alarm.Progress is { } progress && alarm.Name == command.Name)
+            {
+                progress.Run(command, _target!.Machine, context, Mark!);
+                return command;
+            }
+        }
+
         command.Run(_target!.Machine, context);
         return command;
     }

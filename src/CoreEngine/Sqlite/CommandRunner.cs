@@ -59,6 +59,10 @@ internal sealed class CommandRunner : IDisposable
     /// <inheritdoc cref="SqlRandom.HasDrawnPublicValue"/>
     internal bool HasDrawnPublicValue => _hooks is { Functions.Random.HasDrawnPublicValue: true };
 
+    /// <inheritdoc cref="SqlHooks.Writes"/>
+    internal (int Changes, long Rows) Writes =>
+        _hooks?.Writes ?? (unchecked((int)Connection.Column<long>("SELECT total_changes()")[0]), 0);
+
     internal string[] FactorySettings { get; }
 
     /// <summary>The settings with which each command starts.</summary>

@@ -51,6 +51,7 @@ internal sealed unsafe class SqlHooks : IDisposable
 
     /// <summary>The application has begun a transaction since the last command started.</summary>
     private bool _hasTransaction;
+    private long _rows;
 
     internal SqlHooks(SafeHandle handle, IEnumerable<string> builtInFunctions, Func<bool> isStrict)
     {
@@ -89,6 +90,10 @@ internal sealed unsafe class SqlHooks : IDisposable
     /// <remarks>Releasing that savepoint also ends those that the command has left open. And at each savepoint, a
     /// full-text table writes its pending terms as a new segment, which snapshots contain.</remarks>
     internal bool NeedsSavepoints { get; set; }
+
+    /// <summary>The rows that this connection has written, and those inserted less those deleted. The second omits
+    /// tables without row IDs.</summary>
+    internal (int Changes, long Rows) Writes => (Api.TotalChanges(_db), _rows);
 
     internal bool IsInTransaction => Api.GetAutocommit(_db) == 0;
 
@@ -179,8 +184,10 @@ internal sealed unsafe class SqlHooks : IDisposable
     [UnmanagedCallersOnly]
     private static void OnRow(nint self, int action, nint database, nint table, long rowid)
     {
-        From(self).Dates.OnWritten(table, rowid);
-        if (rowid == long.MaxValue && action != Delete && From(self) is { Scope: SqlScope.Command } hooks)
+        SqlHooks hooks = From(self);
+        hooks.Dates.OnWritten(table, rowid);
+        hooks._rows += action switch { Insert => 1, Delete => -1, _ => 0 };
+        if (rowid == long.MaxValue && action != Delete && hooks.Scope == SqlScope.Command)
         {
             hooks.Violation = $"The rowid {rowid} in {Text(table)} would make SQLite choose later rowids at random.";
         }

@@ -25,7 +25,7 @@ internal sealed class JsonSink
 
     internal Utf8JsonWriter Writer { get; } = new(Idle, new JsonWriterOptions { SkipValidation = true });
 
-    internal JsonUse Use { get; private set; }
+    internal JsonUse Use { get; set; }
 
     internal bool HasLoss => _loss is not null;
 

@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using System.Linq;
 using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace CoreEngine.Analyzers.Generation;
 
@@ -95,6 +96,16 @@ internal sealed class CodecWriter
 
     internal void AddStatement(string statement) => _statements.Add(statement);
 
+    /// <summary>The first name of a number is stored, so those that are defined by another come last.</summary>
+    private static int AliasRank(IFieldSymbol value) =>
+        (value.DeclaringSyntaxReferences.FirstOrDefault()?.GetSyntax() as EnumMemberDeclarationSyntax)?.EqualsValue
+            ?.Value switch
+        {
+            IdentifierNameSyntax or MemberAccessExpressionSyntax => 2,
+            { } computed when computed.DescendantNodes().OfType<IdentifierNameSyntax>().Any() => 1,
+            _ => 0,
+        };
+
     private string? FindObstacle(ITypeSymbol type) => type switch
     {
         { TypeKind: TypeKind.Error } => $"the type '{type}' is unknown, or comes from another source generator.",
@@ -107,7 +118,7 @@ internal sealed class CodecWriter
     {
         (string Name, ISymbol Symbol)[] values =
         [
-            .. type.GetMembers().OfType<IFieldSymbol>().Where(static it => it.IsConst)
+            .. type.GetMembers().OfType<IFieldSymbol>().Where(static it => it.IsConst).OrderBy(AliasRank)
                 .Select(static it => (Code.GivenName(it) ?? it.Name, (ISymbol)it)),
         ];
         _unit.RequireDistinct(values);

@@ -10,6 +10,7 @@ namespace CoreEngine.Analyzers.Generation;
 internal sealed class Initializers(Unit unit)
 {
     private readonly Dictionary<ISymbol, IOperation[]> _operations = new(Symbols.Comparer);
+    private readonly Dictionary<ISymbol, (IMethodSymbol, IOperation)[]> _constructions = new(Symbols.Comparer);
 
     /// <returns>Null if the type has no default, so that the JSON must have a value.</returns>
     internal static string? DefaultOf(ITypeSymbol type) =>
@@ -28,37 +29,153 @@ internal sealed class Initializers(Unit unit)
     /// <returns>An expression that is equal in every process, or null if the source has none.</returns>
     internal string? InitialOf(StoredField field, INamedTypeSymbol owner, string codec)
     {
+        if (Trace(field, owner) is not var (source, parameter))
+        {
+            return null;
+        }
+
+        ITypeSymbol type = field.Field.Type;
+        return parameter is null ? ValueOf(source, type, codec)
+            : !IsOwn(field, parameter) ? null
+            : parameter.HasExplicitDefaultValue ? Code.Constant(parameter.ExplicitDefaultValue, type)
+            : DefaultOf(type);
+    }
+
+    /// <summary>For a field without an initial value: the last argument of <c>ReplicatedModel.Derive</c>, or null if
+    /// no constructor computes the field from a parameter.</summary>
+    internal string? DerivationOf(StoredField field, INamedTypeSymbol owner)
+    {
+        if (Trace(field, owner) is not var (source, parameter) || (parameter is not null
+            ? IsOwn(field, parameter)
+            : !source.DescendantsAndSelf().Any(static it => it is IParameterReferenceOperation)))
+        {
+            return null;
+        }
+
+        var derivation = new Derivation(unit, it => ValueOf(it, owner));
+        string? value = SourcesOf(field).FirstOrDefault() is { } written ? derivation.Render(written)
+            : ValueOf(field.Parameter!, owner);
+        return value is null ? "null" : $"static stored => ({Code.Of(field.Field.Type)})({value})";
+    }
+
+    /// <summary>Follows a field's first value through the constructors of its subclasses.</summary>
+    /// <returns>Null if instances may differ in it. Both parts are null if nothing sets the field.</returns>
+    private (IOperation? Source, IParameterSymbol? Parameter)? Trace(StoredField field, INamedTypeSymbol owner)
+    {
         IOperation[] sources = SourcesOf(field);
-        if (sources.Length > 1 || sources.Any(it => !IsCertain(it, field.Field.ContainingType)))
+        if (sources.Length > 1 || sources.Any(it => !IsCertain(it, field.Field.ContainingType))
+            || IsSetIndirectly(field, owner))
         {
             return null;
         }
 
         IOperation? source = sources.FirstOrDefault().WithoutConversions();
         IParameterSymbol? parameter = field.Parameter ?? (source as IParameterReferenceOperation)?.Parameter;
-        while (owner.SelfAndBases().FirstOrDefault(it => it.BaseType.Is(parameter?.ContainingType)) is { } subclass)
+        while (PassedTo(parameter, owner) is { } passed)
         {
-            IArgumentOperation[] passed = [.. unit.Project.BaseArguments(subclass).OfType<IArgumentOperation>()
-                .Where(it => it.Parameter.Is(parameter))];
             if (passed.Length != 1)
             {
                 return null;
             }
 
-            source = passed[0].Value.WithoutConversions();
+            source = passed[0].WithoutConversions();
             parameter = (source as IParameterReferenceOperation)?.Parameter;
         }
 
-        ITypeSymbol type = field.Field.Type;
-        return parameter is null ? ValueOf(source, type, codec)
-            : parameter.HasExplicitDefaultValue ? Code.Constant(parameter.ExplicitDefaultValue, type)
-            : DefaultOf(type);
+        return (source, parameter);
     }
+
+    /// <returns>What a subclass passes for a base class's parameter, or null for a parameter of the owner.</returns>
+    private IOperation[]? PassedTo(IParameterSymbol? parameter, INamedTypeSymbol owner) =>
+        owner.SelfAndBases().FirstOrDefault(it => it.BaseType.Is(parameter?.ContainingType)) is not { } subclass ? null
+        :
+        [
+            .. unit.Project.BaseArguments(subclass).OfType<IArgumentOperation>()
+                .Where(it => it.Parameter.Is(parameter)).Select(static it => it.Value),
+        ];
+
+    /// <summary>Whether the parameter came with the field. Older data may have a value for any other.</summary>
+    private bool IsOwn(StoredField field, IParameterSymbol parameter) =>
+        Code.Capitalized(parameter.Name) == Code.Capitalized(field.Declared.Name)
+        || (OperationsIn(parameter.ContainingType).Count(it => it.Symbol().Is(parameter)) <= 1
+            && !StoredField.Of(parameter.ContainingType, unit.Project).Any(it => it.Parameter.Is(parameter)));
+
+    /// <summary>Reads a parameter from the field that has kept it. One that commands can set has not.</summary>
+    private string? ValueOf(IParameterSymbol parameter, INamedTypeSymbol owner)
+    {
+        if (PassedTo(parameter, owner) is { } passed)
+        {
+            return passed.Length == 1 ? new Derivation(unit, it => ValueOf(it, owner)).Render(passed[0]) : null;
+        }
+
+        StoredField? holder = StoredField.Of(owner, unit.Project).FirstOrDefault(it =>
+            it is { IsStored: true, Field.IsReadOnly: true } && it.Field.Type.Is(parameter.Type)
+            && it.Field.Type.WithoutNullable().Is(parameter.Type.WithoutNullable())
+            && Trace(it, owner)?.Parameter.Is(parameter) == true && IsOwn(it, parameter));
+        return holder is null ? null : $"(({Code.Of(holder.Field.Type)})stored({Code.Of(holder.Name)}))";
+    }
+
+    /// <summary>Whether construction writes the field other than by an assignment in its own class's constructor.
+    /// </summary>
+    private bool IsSetIndirectly(StoredField field, INamedTypeSymbol owner) => ConstructionOf(owner).Any(it =>
+        it.Step is IMemberReferenceOperation { Instance: IInstanceReferenceOperation } use
+        && field.Declared.Is(use.Member) && use.Parent switch
+        {
+            IAssignmentOperation assignment when assignment.Target == use =>
+                it.Method.MethodKind != MethodKind.Constructor
+                || !it.Method.ContainingType.Is(use.Member.ContainingType),
+            ITupleOperation tuple => IsTarget(tuple) && ValueFor(use) is null,
+            IArgumentOperation argument => argument.Parameter?.RefKind is RefKind.Ref or RefKind.Out,
+            _ => use.Parent is IIncrementOrDecrementOperation,
+        });
+
+    /// <summary>The code of the constructors, and of the methods and setters that they call on the new object.
+    /// </summary>
+    private (IMethodSymbol Method, IOperation Step)[] ConstructionOf(INamedTypeSymbol owner)
+    {
+        if (_constructions.TryGetValue(owner, out (IMethodSymbol, IOperation)[]? known))
+        {
+            return known;
+        }
+
+        List<IMethodSymbol> methods = [.. owner.SelfAndBases().SelectMany(static it => it.InstanceConstructors)];
+        List<(IMethodSymbol, IOperation)> steps = [];
+        for (int next = 0; next < methods.Count; next++)
+        {
+            foreach (IOperation step in unit.Project.BodyOf(methods[next]).DescendantsAndSelf())
+            {
+                steps.Add((methods[next], step));
+                IMethodSymbol? called = step.Receiver() is not IInstanceReferenceOperation ? null
+                    : step.IsAssigned() || step.Parent is ITupleOperation
+                        ? (step.Symbol() as IPropertySymbol)?.SetMethod
+                    : step.Symbol() as IMethodSymbol;
+                if (called is not null && !methods.Exists(it => it.Is(called)))
+                {
+                    methods.Add(called);
+                }
+            }
+        }
+
+        return _constructions[owner] = [.. steps];
+    }
+
+    private static bool IsTarget(IOperation tuple) => tuple.Parent is ITupleOperation outer
+        ? IsTarget(outer)
+        : (tuple.Parent as IDeconstructionAssignmentOperation)?.Target == tuple;
+
+    /// <summary>The value that <c>(A, B) = (a, b)</c> gives one of its targets.</summary>
+    private static IOperation? ValueFor(IOperation target) =>
+        target.Parent is ITupleOperation { Parent: IDeconstructionAssignmentOperation all } targets
+        && all.Target == targets && all.Value.WithoutConversions() is ITupleOperation values
+            ? values.Elements[targets.Elements.IndexOf(target)]
+            : null;
 
     /// <summary>Whether every new instance gets this value.</summary>
     private static bool IsCertain(IOperation source, INamedTypeSymbol type) =>
         source.Parent is ISymbolInitializerOperation
-        || (source.Parent?.Parent?.Parent?.Parent is IConstructorBodyOperation
+        || (source.Ancestors().SkipWhile(static it => it is ITupleOperation or IConversionOperation).FirstOrDefault()
+                is (ISimpleAssignmentOperation or IDeconstructionAssignmentOperation)
+                and { Parent.Parent.Parent: IConstructorBodyOperation }
             && type.InstanceConstructors.Count(static it => !it.IsImplicitlyDeclared) == 1);
 
     private static string? ValueOf(IOperation? source, ITypeSymbol type, string codec) => source switch
@@ -96,7 +213,9 @@ internal sealed class Initializers(Unit unit)
     };
 
     internal IEnumerable<IOperation> AssignedTo(ISymbol member) => OperationsIn(member.ContainingType)
-        .OfType<IAssignmentOperation>().Where(it => member.Is(it.Target.Symbol())).Select(static it => it.Value);
+        .Where(it => member.Is(it.Symbol()))
+        .Select(static it => it.Parent is IAssignmentOperation set && set.Target == it ? set.Value : ValueFor(it))
+        .OfType<IOperation>();
 
     internal IOperation[] OperationsIn(INamedTypeSymbol? type) => type is null ? []
         : _operations.TryGetValue(type, out IOperation[]? known) ? known

@@ -61,6 +61,10 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             string value = codecs.Of(field.Field.Type, isConverted ? json!.MemberOf(field) : field.Declared);
             string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, type, value);
             AddField((name, codec), (field.Name, field.Declared), (field.Field.Type, value), access, null, initial);
+            if (!isMachine && initial is null && codecs.Initializers.DerivationOf(field, type) is { } derivation)
+            {
+                codecs.AddStatement($"{Code.Model}.Derive({codec}, {Code.Of(field.Name)}, {derivation});");
+            }
         }
 
         if (json is not null)

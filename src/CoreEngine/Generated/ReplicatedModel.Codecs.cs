@@ -74,6 +74,13 @@ public sealed partial class ReplicatedModel
         ((ObjectCodec<TOwner>)owner).Fields.Add(
             new FieldCodec<TOwner, T>(name, label, (Codec<T>)value, get, set, initial));
 
+    /// <summary>Marks a field whose first value depends on others. Without a function, it is required.</summary>
+    public static void Derive<T>(ISerializer<T> owner, string name, Func<Func<string, object?>, object?>? compute)
+    {
+        FieldCodec<T> field = ((ObjectCodec<T>)owner).Fields.Find(it => it.Name == name)!;
+        (field.IsDerived, field.Derivation) = (true, compute);
+    }
+
     /// <summary>Adds a property that is written in commands, and skipped when it is read.</summary>
     public static void AddComputed<TOwner, T>(
         ISerializer<TOwner> owner, string name, ISerializer<T> value, Func<TOwner, T> get) =>

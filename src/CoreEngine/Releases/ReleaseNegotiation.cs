@@ -74,6 +74,7 @@ internal sealed class ReleaseNegotiation(
         gate.Misreading = ledger.Members.Select(static it => it.Release.Shape)
             .Where(shape => !shape.AsSpan().SequenceEqual(_own.Shape) && _shape is not null)
             .Select(shape => EnumNumbers.FindChange(_shape, shape)).OfType<string>().FirstOrDefault();
+        gate.SetWriter(WriterOf(ledger));
         gate.HasJsonContext = ledger.Members is [] ? gate.HasJsonContext : HasJsonContext(ledger);
         _isChanged = true;
         if (ledger.Secret is not null && !group.Options.Protocol.HasFeatureLevels)
@@ -140,6 +141,19 @@ internal sealed class ReleaseNegotiation(
         return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.FeatureLevel < FeatureLevels.Secrets
             ? release
             : release.WithSecrets();
+    }
+
+    /// <summary>Proposers fit their commands to every announced shape, so any current one describes them.</summary>
+    /// <remarks>A removed replica's announcement is not the latest, and a faulty signer's is not the most common.
+    /// </remarks>
+    /// <returns>Empty if this release's shape is among them.</returns>
+    private byte[] WriterOf(ReleaseLedger ledger)
+    {
+        byte[][] shapes = [.. ledger.Members.Select(static it => it.Release.Shape).Reverse()];
+        int CountOf(byte[] shape) => shapes.Count(it => it.AsSpan().SequenceEqual(shape));
+        return shapes is [] || CountOf(_own.Shape) > 0 ? []
+            : group.Options.Protocol.HasFeatureLevels ? shapes[0]
+            : shapes.MaxBy(CountOf)!;
     }
 
     /// <summary>A removed replica stays in the ledger, so it counts only if no other has announced a class.</summary>

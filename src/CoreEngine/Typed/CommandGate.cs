@@ -42,6 +42,9 @@ internal abstract class CommandGate(int waitingMax)
     /// <summary>Sets what the members read.</summary>
     internal abstract void SetReaders(CommandReaders readers);
 
+    /// <summary>Sets the shape of the release that wrote the next commands of the log. Empty for this one.</summary>
+    internal abstract void SetWriter(byte[] shape);
+
     /// <summary>Whether this release can apply the bytes without pausing.</summary>
     internal abstract bool CanRead(ReadOnlySpan<byte> command);
 
@@ -125,11 +128,17 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     /// <summary>A member runs a release whose commands differ.</summary>
     private volatile bool _hasOtherReaders;
 
+    /// <summary>Set while the log has the commands of another release.</summary>
+    private volatile ISerializer<T>? _formerReader;
+
     /// <summary>Whether a full memory budget refuses a command.</summary>
     internal Predicate<T>? MayGrow { get; init; }
 
     /// <summary>Reads a command whole, or throws.</summary>
     internal ISerializer<T> Reader { get; } = StrictOf(lenient, CommandReaders.Any);
+
+    /// <summary>The same for the next command of the log, which it reads as its writer meant it.</summary>
+    internal ISerializer<T> LogReader => _formerReader ?? Reader;
 
     internal override byte[] Shape => (lenient as ICommandFormat<T>)?.Shape ?? [];
 
@@ -139,6 +148,9 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
         _hasOtherReaders = Shape is not []
             && readers.Members.Any(member => member.Shape is not [] && !member.Shape.AsSpan().SequenceEqual(Shape));
     }
+
+    internal override void SetWriter(byte[] shape) =>
+        _formerReader = shape is [] ? null : StrictOf(lenient, CommandReaders.Any with { Writer = shape });
 
     /// <exception cref="CommandRefusedException">A member would not read the command whole.</exception>
     internal void Serialize(T command, ArrayBufferWriter<byte> buffer) => _writer.Serialize(command, buffer);

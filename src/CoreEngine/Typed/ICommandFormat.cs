@@ -16,7 +16,7 @@ internal interface ICommandFormat<T> : ISerializer<T>
 
     /// <summary>Returns a thread-safe serializer that reads a command whole or throws, and that writes only what all
     /// readers read whole or throws <see cref="CommandRefusedException"/>.</summary>
-    /// <remarks>What it reads does not depend on the readers.</remarks>
+    /// <remarks>What it reads depends only on <see cref="CommandReaders.Writer"/>.</remarks>
     ISerializer<T> Strict(CommandReaders readers);
 }
 
@@ -27,6 +27,9 @@ internal interface ICommandFormat<T> : ISerializer<T>
 internal sealed record CommandReaders(byte[] Baseline, IReadOnlyList<(uint Replica, byte[] Shape)> Members)
 {
     internal static CommandReaders Any { get; } = new([], []);
+
+    /// <summary>The shape of the release that wrote the commands to be read, or empty for this one.</summary>
+    internal byte[] Writer { get; init; } = [];
 }
 
 /// <summary>A command cannot be proposed. The message names the member and the remedy.</summary>

@@ -133,7 +133,7 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
             Warn?.Invoke($"cannot take a snapshot of this state: {loss}");
         }
 
-        return new View(this, bytes.Finish(), digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+        return new View(this, bytes.Finish(), digest, migrations, isOld, rules, loss);
     }
 
     private sealed class DeferredView(Func<View> serialize) : IComparableState
@@ -147,12 +147,15 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
     /// <param name="loss">What the JSON lacks. It fails the snapshot, but not a comparison.</param>
     private sealed class View(
         StateSnapshots<TState> owner, ReadOnlyMemory<byte> state, ulong digest, int migrations,
-        bool isOld, bool needsEqualBytes, string? loss) : IComparableState
+        bool isOld, ApplyRules rules, string? loss) : IComparableState
     {
+        /// <summary>A group has a secret only once no member runs 0.6.0, and from one index on.</summary>
+        private bool IsExact => rules.Secret is not null;
+
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
         {
             ReadOnlyMemory<byte> rest = loss is null ? ReadBack() : throw new InvalidDataException(loss);
-            byte[] shape = isOld ? [] : owner.Json?.ShapeBytes ?? [];
+            byte[] shape = isOld ? [] : owner.Json?.ShapeBytes(IsExact) ?? [];
             byte[] header = [.. isOld ? "TSM1"u8 : "TSM2"u8, .. new byte[HeaderBytes + ExtensionBytes - 4], .. shape];
             BinaryPrimitives.WriteInt32LittleEndian(header.AsSpan(4), rest.Length);
             BinaryPrimitives.WriteUInt64LittleEndian(header.AsSpan(8), digest);
@@ -186,7 +189,7 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
             hasher.Serialize(hasher.Deserialize(state.Span), outer);
             return new(
                 JsonTree.Mix(hash, JsonTree.Hash(outer.WrittenSpan)), state.Length,
-                migrations ^ (int)(json.Defaults >> 41 << 8),
+                migrations ^ (int)(json.FormatOf(IsExact, tree.IsUnsettled) >> 41 << 8),
                 tree.IsConclusive && loss is null);
         }
 
@@ -199,7 +202,7 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
                 (value, output) => owner.Json!.WriteSorted(value, output, capacity), owner.Json!.ReadBack)
                 ?? owner._serializer;
             TState copy = serializer.Deserialize(state.Span);
-            if (owner.Json is not null && (isOld || !needsEqualBytes))
+            if (owner.Json is not null && (isOld || !rules.NeedsEqualSnapshots))
             {
                 return state;
             }

@@ -183,7 +183,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         Exception? error = isRejected ? new FormatException("Its proposer could not read it, and has logged why.")
             : !Rules.IsStrict ? ReadOld(bytes, out command, out isRejected)
             : Gate.Misreading is { } misreading ? new FormatException(misreading)
-            : CommandGate<TCommand>.TryRead(Gate.Reader, bytes, out command);
+            : CommandGate<TCommand>.TryRead(Gate.LogReader, bytes, out command);
         if (error is null)
         {
             Current = context;

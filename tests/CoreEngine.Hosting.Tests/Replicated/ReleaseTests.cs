@@ -133,6 +133,22 @@ public sealed partial class ReleaseTests
         Assert.Equal((await box.ShowAsync()).Value, (await cluster.Group<Second>(3).ShowAsync()).Value);
     }
 
+    [SimulatedFact]
+    public async Task A_replay_gives_a_left_out_argument_the_default_that_it_had()
+    {
+        Action<CoreEngineBuilder> add = static it => it.AddGroup<First>("box");
+        await using var cluster = new HostCluster(1, it => add(it));
+        cluster.Settings["CloseTimeout"] = "0";
+        await cluster.StartAllAsync();
+        add = static it => it.AddGroup<Second>("box");
+        await RestartAsync(cluster, 1);
+        Assert.Equal(1, (await cluster.Group<Second>().StoreAsync(Resized.Small)).Reply);
+        add = static it => it.AddGroup<Third>("box");
+        await RestartAsync(cluster, 1);
+
+        Assert.Equal(3, (await cluster.Group<Third>().PutAsync(Size.Small)).Reply);
+    }
+
     [Fact]
     public async Task A_field_that_is_gone_refuses_the_snapshot_unless_a_migration_moves_it()
     {
@@ -281,6 +297,15 @@ public sealed partial class ReleaseTests
 
             public Dictionary<string, int> Tags { get; } = [];
         }
+    }
+
+    [Replicated]
+    internal sealed partial class Third
+    {
+        private int _total;
+
+        [Command]
+        public int Put(Size size, int count = 2) => _total += count;
     }
 
     internal abstract record Load(int Weight);

@@ -60,7 +60,7 @@ internal abstract class Codec<T> : ISerializer<T>
     /// <summary>Whether the value's JSON is null.</summary>
     internal virtual bool IsNull(T value) => value is null;
 
-    internal Shape Describe(ShapeTable shapes) => Describe(shapes, allowsNull: !typeof(T).IsValueType);
+    internal virtual Shape Describe(ShapeTable shapes) => Describe(shapes, allowsNull: !typeof(T).IsValueType);
 
     internal abstract Shape Describe(ShapeTable shapes, bool allowsNull);
 

@@ -47,6 +47,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
         // No shape describes the bytes of the application's own conversion.
         (Shape? baseline, (uint, Shape)[] peers) =
             CommandFitter.FindOthers(Structure, Form.Writes is null ? readers : CommandReaders.Any);
+        FormerCommands? former = readers.Writer is [] ? null : FormerCommands.Of(readers.Writer, Structure);
         return new FunctionFormat<T>(
             (value, writer) =>
             {
@@ -54,7 +55,9 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
                 WriteCommand(value, json ?? writer, baseline, peers);
                 WriteStored(json, writer);
             },
-            bytes => codec.Read(Form.ToJson(bytes), use));
+            bytes => Form.ToJson(bytes) is var json && former is not null && json.SequenceEqual(bytes)
+                ? codec.Read(former.Adapt(json), use)
+                : codec.Read(json, use));
     }
 
     public ISerializer<T> ForReplies(Func<ApplyRules> rules) =>

@@ -72,7 +72,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         writer.WriteStartObject();
         foreach (JsonProperty entry in value.EnumerateObject())
         {
-            foreach (Reader peer in peers.Where(peer => !AcceptsKey(peer.Shape.Key, own.Key, entry.Name)))
+            foreach (Reader peer in peers.Where(peer => !AcceptsKey(peer.Shape.Key, own.Key, entry)))
             {
                 throw Refuse(peer, $"the key '{entry.Name}' of '{name}'");
             }
@@ -171,17 +171,16 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         _ when value.ValueKind == JsonValueKind.Null => reader.IsNullable,
         Shape.Choice => AcceptsChoice(reader, own, value.ToString()),
         _ when reader.Kind == own.Kind => true,
-        Shape.List or Shape.Set => value.ValueKind == JsonValueKind.Array,
+        Shape.List => value.ValueKind == JsonValueKind.Array,
+        Shape.Set => value.ValueKind == JsonValueKind.Array
+            && !KindCheck.HasRepeats(JsonMarshal.GetRawUtf8Value(value)),
         Shape.Object or Shape.Map => value.ValueKind == JsonValueKind.Object && own.Kind == Shape.Opaque,
-        nameof(Boolean) => value.ValueKind is JsonValueKind.True or JsonValueKind.False,
-        _ when value.ValueKind == JsonValueKind.Number => value.TryGetInt64(out long whole) && Holds(reader, whole),
-        _ => value.ValueKind == JsonValueKind.String && (reader.Kind == nameof(String) || own.Kind == Shape.Opaque),
+        _ => Conversion.IsExact(own, reader, JsonMarshal.GetRawUtf8Value(value)),
     };
 
-    private static bool AcceptsKey(Shape reader, Shape own, string key) => reader.Kind == Shape.Choice
-        ? AcceptsChoice(reader, own, key)
-        : reader.Kind == own.Kind || reader.Kind is Shape.Opaque or nameof(String) || own.Kind == Shape.Opaque
-            || (long.TryParse(key, out long whole) && Holds(reader, whole));
+    private static bool AcceptsKey(Shape reader, Shape own, JsonProperty entry) => reader.Kind == Shape.Choice
+        ? AcceptsChoice(reader, own, entry.Name)
+        : Conversion.IsExactKey(own, reader, JsonMarshal.GetRawUtf8PropertyName(entry));
 
     private static bool AcceptsChoice(Shape reader, Shape own, string value)
     {
@@ -192,20 +191,6 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         return reader.Cases.ContainsKey(value)
             || (own.Kind == Shape.Choice && !own.Cases.Keys.Except(reader.Cases.Keys).Any(Uses));
     }
-
-    /// <summary>Whether another numeric type holds a whole number exactly.</summary>
-    private static bool Holds(Shape reader, long value) => reader.Kind switch
-    {
-        nameof(Byte) => value == byte.CreateSaturating(value),
-        nameof(Int16) => value == short.CreateSaturating(value),
-        nameof(UInt16) => value == ushort.CreateSaturating(value),
-        nameof(Int32) => value == int.CreateSaturating(value),
-        nameof(UInt32) => value == uint.CreateSaturating(value),
-        nameof(UInt64) => value >= 0,
-        nameof(Single) => Int128.Abs(value) <= 1 << 24,
-        nameof(Double) => Int128.Abs(value) <= 1L << 53,
-        var kind => kind is nameof(Int64) or nameof(Int128) or nameof(Decimal),
-    };
 
     private static Reader[] Map(Reader[] peers, Func<Reader, Shape> part) =>
         peers is [] ? peers : [.. peers.Select(peer => (peer.Replica, part(peer)))];

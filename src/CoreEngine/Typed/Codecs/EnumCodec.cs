@@ -8,6 +8,7 @@ namespace CoreEngine.Typed.Codecs;
 
 /// <summary>Writes an enum by name, so that its numbers may change. Flags are joined by commas, and a value without a
 /// name is its number in a string.</summary>
+/// <param name="values">If a number has several names, the first is written. The others are only read.</param>
 /// <param name="isNumeric">Writes numbers instead, as a JSON context does. Keys are names even then.</param>
 internal sealed class EnumCodec<T>(
     (string Name, T Value)[] values, Func<T, long> toNumber, Func<long, T> fromNumber, bool isFlags, bool isNumeric)
@@ -16,6 +17,13 @@ internal sealed class EnumCodec<T>(
     /// <summary>In order of name, so that the order of declaration changes no text.</summary>
     private readonly (string Name, long Number)[] _values =
         [.. values.Select(it => (it.Name, toNumber(it.Value))).OrderBy(static it => it.Name, StringComparer.Ordinal)];
+
+    /// <summary>Without aliases, because a release may point one at another value.</summary>
+    private readonly (string Name, long Number)[] _written =
+    [
+        .. values.Select(it => (it.Name, Number: toNumber(it.Value))).DistinctBy(static it => it.Number)
+            .OrderBy(static it => it.Name, StringComparer.Ordinal),
+    ];
 
     internal override void Write(JsonSink sink, T value)
     {
@@ -72,6 +80,9 @@ internal sealed class EnumCodec<T>(
         }
 
         shape.IsFlags = isFlags;
+        shape.Preferred = string.Join(',', from it in _written
+                                           where _values.Count(other => other.Number == it.Number) > 1
+                                           select it.Name);
         shape.OwnNumbering = string.Join(',', _values.Select(it => $"{it.Name}={TextOf(it.Number)}"));
         shape.Numbering = asNumbers ? shape.OwnNumbering : "";
         return shape;
@@ -82,7 +93,7 @@ internal sealed class EnumCodec<T>(
     {
         List<string>? parts = null;
         long rest = wanted;
-        foreach ((string name, long number) in _values)
+        foreach ((string name, long number) in _written)
         {
             if (number == wanted && (!isFlags || long.PopCount(number) <= 1))
             {

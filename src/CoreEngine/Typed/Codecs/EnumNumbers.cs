@@ -1,4 +1,3 @@
-using System.Collections.Generic;
 using System.Linq;
 
 namespace CoreEngine.Typed.Codecs;
@@ -9,36 +8,9 @@ internal static class EnumNumbers
 {
     /// <param name="other">The bytes of the other release's shape.</param>
     /// <returns>The difference with its remedy, or null.</returns>
-    internal static string? FindChange(Shape? own, byte[] other)
-    {
-        HashSet<(Shape, Shape)> seen = [];
-        Stack<(Shape? Own, Shape? Other)> pairs = new([(own, Shape.Parse(other))]);
-        while (pairs.TryPop(out (Shape? Own, Shape? Other) pair))
-        {
-            if (pair is not ({ } ours, { } theirs) || !seen.Add((ours, theirs)))
-            {
-                continue;
-            }
-
-            if (Compare(ours.OwnNumbering ?? ours.Numbering, theirs.Numbering) is { } change)
-            {
-                return change;
-            }
-
-            pairs.Push((ours.Item, theirs.Item));
-            foreach ((string name, ShapeMember member) in ours.Members.Where(static it => !it.Value.IsComputed))
-            {
-                pairs.Push((member.Shape, theirs.Members.GetValueOrDefault(name)?.Shape));
-            }
-
-            foreach ((string name, Shape derived) in ours.Cases)
-            {
-                pairs.Push((derived, theirs.Cases.GetValueOrDefault(name)));
-            }
-        }
-
-        return null;
-    }
+    internal static string? FindChange(Shape? own, byte[] other) => own?.PairWith(Shape.Parse(other))
+        .Select(static it => Compare(it.Own.OwnNumbering ?? it.Own.Numbering, it.Other.Numbering))
+        .FirstOrDefault(static it => it is not null);
 
     /// <summary>A number that only has a new name is a rename, and keeps its meaning.</summary>
     private static string? Compare(string own, string other) =>

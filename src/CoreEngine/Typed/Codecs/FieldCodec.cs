@@ -23,6 +23,12 @@ internal abstract class FieldCodec<TOwner>(string name)
     /// <summary>For a computed property, a bit for each field that it reads. Null for a field.</summary>
     internal UInt128? Sources { get; set; }
 
+    /// <summary>Its first value depends on a constructor's parameter that is not its own.</summary>
+    internal bool IsDerived { get; set; }
+
+    /// <summary>Computes that value, given the other fields by name. Null if they do not determine it.</summary>
+    internal Func<Func<string, object?>, object?>? Derivation { get; set; }
+
     /// <summary>It is a string, or a value without references.</summary>
     internal abstract bool IsPlainValue { get; }
 
@@ -31,7 +37,9 @@ internal abstract class FieldCodec<TOwner>(string name)
     internal abstract TOwner Read(ref Utf8JsonReader reader, JsonUse use, TOwner owner);
 
     /// <summary>Sets the value that the field has if the JSON lacks it.</summary>
-    internal abstract TOwner Initialize(TOwner owner);
+    internal abstract TOwner Initialize(TOwner owner, List<FieldCodec<TOwner>> all);
+
+    internal abstract object? ValueIn(TOwner owner);
 
     internal abstract TOwner Copy(TOwner source, TOwner target, int depth);
 
@@ -83,8 +91,11 @@ internal sealed class FieldCodec<TOwner, T>(
         }
     }
 
-    internal override TOwner Initialize(TOwner owner) => initial is not null
-        ? set(owner, initial())
+    internal override object? ValueIn(TOwner owner) => get(owner);
+
+    internal override TOwner Initialize(TOwner owner, List<FieldCodec<TOwner>> all) =>
+        initial is not null ? set(owner, initial())
+        : Derivation is not null ? Derive(owner, all)
         : throw new JsonException(
             $"{label} is missing. Give it a default value that is a constant or null.", label, null, null);
 
@@ -115,6 +126,24 @@ internal sealed class FieldCodec<TOwner, T>(
     {
         Shape shape = addsNull ? codec.Describe(shapes, allowsNull: true) : codec.Describe(shapes);
         string? text = shapes.Render(codec, shape, initial);
-        return new(shape, IsComputed: false, IsRequired: text is null) { Initial = text };
+        return new(shape, IsComputed: false, IsRequired: text is null && Derivation is null)
+        {
+            Initial = text,
+            IsDerived = IsDerived,
+        };
+    }
+
+    private TOwner Derive(TOwner owner, List<FieldCodec<TOwner>> all)
+    {
+        try
+        {
+            return set(owner, (T)Derivation!(other => all.Find(it => it.Name == other)!.ValueIn(owner))!);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The application's initializer may throw anything.
+            throw new JsonException(
+                $"{label} is missing, and its initializer fails: {error.Message}", label, null, null, error);
+        }
     }
 }

@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.IO;
 using System.Linq;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
@@ -15,6 +16,10 @@ internal sealed class FieldState<TMachine> : IStateJson
     private readonly ObjectCodec<TMachine> _codec;
     private readonly JsonElement _initial;
     private readonly Shape _stored;
+    private readonly byte[] _exactBytes;
+    private readonly byte[] _formerBytes;
+    private readonly ulong _format;
+    private readonly ulong _formerFormat;
     private readonly bool _isImmutable;
 
     /// <summary>Call it before the first command, because it records the initial values.</summary>
@@ -30,31 +35,26 @@ internal sealed class FieldState<TMachine> : IStateJson
         }
 
         _initial = JsonElement.Parse(json.WrittenSpan, JsonTree.Deep);
-        _stored = codec.Describe(new(JsonUse.State));
-        foreach (string name in codec.Fields.Select(static it => it.Name).Where(static it => it is not ""))
+        _stored = DescribeStored(isExact: true);
+        (_exactBytes, _formerBytes) = (_stored.ToBytes(), DescribeStored(isExact: false).ToBytes());
+        Shape = DescribeHashed();
+
+        // 0.6.0 wrote the alphabetically first of an enum value's names.
+        string preferred = string.Concat(Shape.Reachable().Keys.Select(static it => it.Preferred));
+        _formerFormat = JsonTree.Hash([.. Shape.ToBytes(), .. Encoding.UTF8.GetBytes(preferred)]);
+
+        // A new member can change the JSON of an equal state, but a new enum name only that of an unnamed number.
+        Shape nameless = DescribeHashed();
+        foreach (Shape choice in nameless.Reachable().Keys.Where(static it => it.Kind == Shape.Choice))
         {
-            ShapeMember member = _stored.Members[name];
-            member.Initial = StateJson.SortedText(_initial.GetProperty(name), member.Shape);
+            choice.Cases.Clear();
+            choice.Numbering = $"{choice.IsFlags} {choice.Numbering is ""} {choice.Preferred}";
         }
 
-        ShapeBytes = _stored.ToBytes();
-
-        // The hash skips no initial value, so that it notices an initializer or a setting that has changed.
-        Shape = codec.Describe(new(JsonUse.State));
-        foreach (ShapeMember member in Shape.Reachable().Keys.SelectMany(static it => it.Members.Values))
-        {
-            member.Initial = null;
-        }
-
-        // A new member or enum name can change the JSON of an equal state, so only equal structures are compared.
-        Defaults = JsonTree.Hash(Shape.ToBytes());
+        _format = JsonTree.Hash(nameless.ToBytes());
     }
 
     public Shape Shape { get; }
-
-    public byte[] ShapeBytes { get; }
-
-    public ulong Defaults { get; }
 
     internal StoredForm Form { get; init; }
 
@@ -63,7 +63,13 @@ internal sealed class FieldState<TMachine> : IStateJson
     public object? Freeze(object? state) =>
         _isImmutable && ReferenceEquals(state, _machine) ? _codec.CopyFields(_machine) : null;
 
-    public bool IsOwn(ReadOnlySpan<byte> shape) => shape.SequenceEqual(ShapeBytes);
+    public byte[] ShapeBytes(bool isExact) => isExact ? _exactBytes : _formerBytes;
+
+    public ulong FormatOf(bool isExact, bool isUnsettled) =>
+        isUnsettled ? JsonTree.Mix(_format, _formerFormat) : isExact ? _format : _formerFormat;
+
+    public bool IsOwn(ReadOnlySpan<byte> shape) =>
+        shape.SequenceEqual(_exactBytes) || shape.SequenceEqual(_formerBytes);
 
     public string? Write(object? state, IBufferWriter<byte> output) =>
         JsonSink.Write(output, _codec, (TMachine)state!, JsonUse.State);
@@ -90,10 +96,12 @@ internal sealed class FieldState<TMachine> : IStateJson
 
         try
         {
-            json = Form.ToJson(json);
+            ReadOnlySpan<byte> stored = json;
+            json = Form.ToJson(stored);
             if (migrations is not [] || !IsOwn(shape))
             {
-                json = StateJson.Adapt(json, shape, _stored, _initial, migrations, Form.Reads is not null);
+                json = StateJson.Adapt(
+                    json, shape, _stored, _initial, migrations, Form.Reads is not null, !json.SequenceEqual(stored));
             }
 
             TMachine restored = _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");
@@ -104,5 +112,34 @@ internal sealed class FieldState<TMachine> : IStateJson
         {
             throw StateJson.DoesNotFit(error);
         }
+    }
+
+    private Shape DescribeStored(bool isExact)
+    {
+        Shape shape = _codec.Describe(new(JsonUse.State) { IsExact = isExact });
+
+        // A field with an empty name stands for the class, so its object's members are the class's own.
+        bool isRoot = _codec.Fields is not [{ Name: "" }] || (isExact && _initial.ValueKind == JsonValueKind.Object
+            && shape is { Kind: Shape.Object, Cases.Count: 0 } && !shape.Reachable().Keys.Any(it =>
+                it.Item == shape || it.Members.Values.Any(member => member.Shape == shape)));
+        foreach ((string name, ShapeMember member) in isRoot ? shape.Members : [])
+        {
+            member.Initial = StateJson.SortedText(_initial.GetProperty(name), member.Shape);
+        }
+
+        return shape;
+    }
+
+    /// <summary>The hash skips no initial value, so that it notices an initializer or a setting that has changed.
+    /// </summary>
+    private Shape DescribeHashed()
+    {
+        Shape shape = _codec.Describe(new(JsonUse.State));
+        foreach (ShapeMember member in shape.Reachable().Keys.SelectMany(static it => it.Members.Values))
+        {
+            member.Initial = null;
+        }
+
+        return shape;
     }
 }

@@ -11,10 +11,13 @@ internal interface IStateJson
     Shape Shape { get; }
 
     /// <summary>The structure that a snapshot stores.</summary>
-    byte[] ShapeBytes { get; }
+    /// <param name="isExact">No member runs 0.6.0, which could not parse or sign an exact shape.</param>
+    byte[] ShapeBytes(bool isExact);
 
     /// <summary>A hash of what a state's hash depends on besides its data.</summary>
-    ulong Defaults { get; }
+    /// <param name="isExact">No member runs 0.6.0.</param>
+    /// <param name="isUnsettled">See <see cref="Shape.IsUnsettled"/>.</param>
+    ulong FormatOf(bool isExact, bool isUnsettled);
 
     /// <summary>Returns a state that later commands cannot change, or null if that would need a deep copy.</summary>
     object? Freeze(object? state);

@@ -19,6 +19,9 @@ internal sealed class JsonTree(CancellationToken cancellationToken = default)
     /// <summary>False once it has hashed an array that its shape does not describe, which may be a set.</summary>
     internal bool IsConclusive { get; private set; } = true;
 
+    /// <summary>It has hashed a text for which <see cref="Shape.IsUnsettled"/> is true.</summary>
+    internal bool IsUnsettled { get; private set; }
+
     internal static bool HasText(JsonElement value, string? text) =>
         text is not null && Ascii.Equals(JsonMarshal.GetRawUtf8Value(value), text);
 
@@ -86,6 +89,7 @@ internal sealed class JsonTree(CancellationToken cancellationToken = default)
         }
         else if (value.Take() is var text && !IsZero(text))
         {
+            IsUnsettled |= shape.IsUnsettled(text.Trim((byte)'"'));
             hash = Hash(WithoutZone(text.Trim((byte)'"'), shape)) ^ (ulong)value.Kind;
         }
 
@@ -102,6 +106,7 @@ internal sealed class JsonTree(CancellationToken cancellationToken = default)
             return 0;
         }
 
+        IsUnsettled |= owner.Key.IsUnsettled(name);
         bool isComposite = value.Kind is JsonValueKind.Object or JsonValueKind.Array;
         ulong hash = Hash(ref value, owner.ValueOf(member));
         bool isUnused = member is not null && (isComposite

@@ -11,6 +11,29 @@ internal sealed class LocalTimeConverter : JsonConverter<DateTime>
 {
     private static JsonConverter<DateTime> Plain => JsonMetadataServices.DateTimeConverter;
 
+    /// <summary>Refuses a local time in a command, unless its clock reading is also its instant.</summary>
+    /// <remarks>Replicas write all other JSON, and must do so alike in every zone.</remarks>
+    internal static void CheckZone<T>(JsonSink sink, T value)
+    {
+        if (typeof(T) == typeof(DateTime) && value is DateTime { Kind: DateTimeKind.Local }
+            && sink.Use == JsonUse.Command && !IsUtc(TimeZoneInfo.Local))
+        {
+            sink.Lose("is a local time, which is another instant in another time zone. Call ToUniversalTime, or use "
+                + "a DateTimeOffset. For a clock reading, use DateTimeKind.Unspecified.");
+        }
+    }
+
+    /// <summary>System.Text.Json would give a DateTimeOffset that has none the offset of this machine.</summary>
+    internal static void RequireOffset<T>(in Utf8JsonReader reader)
+    {
+        // A sign in the date is no offset, and an escape is that of a plus sign.
+        if (typeof(T) == typeof(DateTimeOffset)
+            && reader.ValueSpan[int.Min(reader.ValueSpan.Length, "0000-00-00".Length)..].IndexOfAny("Z+-\\"u8) < 0)
+        {
+            throw new JsonException("The time has no offset, so its instant would depend on the time zone.");
+        }
+    }
+
     public override DateTime Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
         DateTime time = reader.GetDateTime();
@@ -47,6 +70,9 @@ internal sealed class LocalTimeConverter : JsonConverter<DateTime>
 
         Plain.WriteAsPropertyName(writer, value, options);
     }
+
+    private static bool IsUtc(TimeZoneInfo zone) =>
+        zone.BaseUtcOffset == TimeSpan.Zero && !zone.SupportsDaylightSavingTime;
 
     private static DateTime ClockOf(DateTimeOffset time) => new(time.Ticks, DateTimeKind.Local);
 }

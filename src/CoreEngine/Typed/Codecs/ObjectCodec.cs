@@ -305,12 +305,22 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     /// <param name="unknown">A dropped member, which may be a missing one under another name.</param>
     private T InitializeMissing(T value, UInt128 seen, string? unknown)
     {
+        // A derived field comes last, because it reads the others.
+        UInt128 derived = 0;
         for (int index = 0; index < Fields.Count; index++)
         {
             if ((seen & (UInt128.One << index)) == 0)
             {
-                value = unknown is null ? Fields[index].Initialize(value) : throw NoMember(unknown);
+                derived |= Fields[index].IsDerived ? UInt128.One << index : 0;
+                value = unknown is not null ? throw NoMember(unknown)
+                    : Fields[index].IsDerived ? value
+                    : Fields[index].Initialize(value, Fields);
             }
+        }
+
+        for (; derived != 0; derived &= derived - 1)
+        {
+            value = Fields[(int)UInt128.TrailingZeroCount(derived)].Initialize(value, Fields);
         }
 
         return value;

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Numerics;
@@ -8,11 +9,27 @@ using System.Text.Json.Serialization;
 namespace CoreEngine.Typed.Codecs;
 
 /// <summary>A type for which System.Text.Json has a converter.</summary>
-internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>
+internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, IScalarCodec
 {
     /// <summary>The converters need an instance, but use none of its metadata.</summary>
     private readonly JsonSerializerOptions _options = new();
     private readonly JsonConverter<T> _converter = new LocalTimeConverter() as JsonConverter<T> ?? converter;
+
+    public string Kind => typeof(T).Name;
+
+    public bool Holds(ReadOnlySpan<byte> token)
+    {
+        bool isRead = Conversion.TryRead(this, token, out T value);
+        if (!isRead || token is not [(byte)'"', ..])
+        {
+            // Only a floating-point type has a negative zero.
+            return isRead && !token.SequenceEqual("-0"u8);
+        }
+
+        var again = new ArrayBufferWriter<byte>();
+        return JsonSink.Write(again, this, value, JsonUse.Value) is null
+            && JsonElement.DeepEquals(JsonElement.Parse(again.WrittenSpan), JsonElement.Parse(token));
+    }
 
     internal override void Write(JsonSink sink, T value)
     {
@@ -22,24 +39,35 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>
         }
         else if (typeof(T) != typeof(byte[]) || value is not byte[] { Length: > 0 } || sink.TryEnter(value))
         {
-            CheckText(sink, value);
-            _converter.Write(sink.Writer, value, _options);
+            _converter.Write(sink.Writer, Storable(sink, value), _options);
         }
     }
 
-    internal override T Read(ref Utf8JsonReader reader, JsonUse use) =>
-        reader.TokenType == JsonTokenType.Null && !typeof(T).IsValueType
-            ? default!
-            : _converter.Read(ref reader, typeof(T), _options)!;
-
-    internal override void WriteKey(JsonSink sink, T key)
+    internal override T Read(ref Utf8JsonReader reader, JsonUse use)
     {
-        CheckText(sink, key);
-        _converter.WriteAsPropertyName(sink.Writer, key!, _options);
+        if (reader.TokenType == JsonTokenType.Null && !typeof(T).IsValueType)
+        {
+            return default!;
+        }
+
+        T value = _converter.Read(ref reader, typeof(T), _options)!;
+        LocalTimeConverter.RequireOffset<T>(reader);
+        if (typeof(T) == typeof(decimal) && value is decimal number)
+        {
+            Numbers.RequireExact(number, reader, use);
+        }
+
+        return value;
     }
 
-    internal override T ReadKey(ref Utf8JsonReader reader) =>
-        _converter.ReadAsPropertyName(ref reader, typeof(T), _options);
+    internal override void WriteKey(JsonSink sink, T key) =>
+        _converter.WriteAsPropertyName(sink.Writer, Storable(sink, key)!, _options);
+
+    internal override T ReadKey(ref Utf8JsonReader reader)
+    {
+        LocalTimeConverter.RequireOffset<T>(reader);
+        return _converter.ReadAsPropertyName(ref reader, typeof(T), _options);
+    }
 
     internal override T Copy(T value, int depth) => value switch
     {
@@ -52,9 +80,9 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>
         typeof(T) != typeof(byte[]) && typeof(T) != typeof(ReadOnlyMemory<byte>);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
-        shapes.Get(this, typeof(T).Name, allowsNull, static _ => { });
+        shapes.Get(this, Kind, allowsNull, static _ => { });
 
-    private static void CheckText(JsonSink sink, T value)
+    private static T Storable(JsonSink sink, T value)
     {
         if (typeof(T) == typeof(string))
         {
@@ -64,13 +92,24 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>
         {
             sink.CheckText([letter]);
         }
+        else if (!typeof(T).IsValueType && value is Uri uri)
+        {
+            return (T)(object)UriText.Storable(sink, uri);
+        }
+
+        LocalTimeConverter.CheckZone(sink, value);
+        return value;
     }
 }
 
 /// <summary>Adds NaN and the infinities, as strings. A division by zero must not fail every later snapshot.</summary>
-internal sealed class FloatCodec<T>(Codec<T> finite) : Codec<T>
+internal sealed class FloatCodec<T>(Codec<T> finite) : Codec<T>, IScalarCodec
     where T : IFloatingPointIeee754<T>
 {
+    public string Kind => typeof(T).Name;
+
+    public bool Holds(ReadOnlySpan<byte> token) => Conversion.TryRead(this, token, out _);
+
     internal override void Write(JsonSink sink, T value)
     {
         if (T.IsFinite(value))
@@ -83,7 +122,7 @@ internal sealed class FloatCodec<T>(Codec<T> finite) : Codec<T>
     }
 
     internal override T Read(ref Utf8JsonReader reader, JsonUse use) =>
-        reader.TokenType != JsonTokenType.String ? finite.Read(ref reader, use) : reader.GetString() switch
+        reader.TokenType != JsonTokenType.String ? ReadNumber(ref reader, use) : reader.GetString() switch
         {
             "NaN" => T.NaN,
             "Infinity" => T.PositiveInfinity,
@@ -92,6 +131,13 @@ internal sealed class FloatCodec<T>(Codec<T> finite) : Codec<T>
         };
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => finite.Describe(shapes, allowsNull);
+
+    private T ReadNumber(ref Utf8JsonReader reader, JsonUse use)
+    {
+        T value = finite.Read(ref reader, use);
+        Numbers.RequireExact(value, reader, use);
+        return value;
+    }
 }
 
 internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
@@ -146,6 +192,9 @@ internal sealed class NotNullCodec<T>(Codec<T> inner) : Codec<T>
     internal override T Copy(T value, int depth) => inner.Copy(value, depth);
 
     internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
+
+    internal override Shape Describe(ShapeTable shapes) =>
+        shapes.IsExact ? inner.Describe(shapes, allowsNull: false) : base.Describe(shapes);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         inner.Describe(shapes, allowsNull: shapes.Use != JsonUse.Command);

@@ -9,6 +9,9 @@ internal sealed record ShapeMember(Shape Shape, bool IsComputed, bool IsRequired
 {
     /// <summary>The JSON of the value that it has if it is left out, or null if it cannot be left out.</summary>
     internal string? Initial { get; set; }
+
+    /// <summary>Its first value depends on its object's other members. This is not stored.</summary>
+    internal bool IsDerived { get; init; }
 }
 
 /// <summary>The structure of a JSON value. Its bytes have no name of the application's types.</summary>
@@ -22,6 +25,7 @@ internal sealed class Shape(string kind)
     internal const string Set = "set";
     internal const string Choice = "enum";
     private const byte Version = 1;
+    private const byte ExactVersion = 2;
 
     internal static Shape Any { get; } = new(Opaque) { IsNullable = true };
 
@@ -35,8 +39,18 @@ internal sealed class Shape(string kind)
     /// <summary>An enum whose values combine. This is not stored.</summary>
     internal bool IsFlags { get; set; }
 
-    /// <summary>A dictionary whose order is a part of its value. This is not stored.</summary>
+    /// <summary>A state's shape that 0.6.0 cannot parse. It has the declared nullability of references, and the order
+    /// of collections.</summary>
+    internal bool IsExact { get; init; }
+
+    /// <summary>A collection whose order is a part of its value. Only an exact shape stores this.</summary>
     internal bool KeepsOrder { get; set; }
+
+    /// <summary>A list that begins with its newest item. Only an exact shape stores this.</summary>
+    internal bool IsStack { get; init; }
+
+    /// <summary>For an enum: the names that it writes for the numbers that have several. This is not stored.</summary>
+    internal string Preferred { get; set; } = "";
 
     /// <summary>The computed properties that a JSON context wrote into a state. This is not stored.</summary>
     internal string[] Computed { get; set; } = [];
@@ -72,9 +86,18 @@ internal sealed class Shape(string kind)
         try
         {
             List<Shape> all = [];
-            for (int count = reader.ReadByte() == Version ? reader.Read7BitEncodedInt() : 0; count > 0; count--)
+            byte version = reader.ReadByte();
+            bool isExact = version == ExactVersion;
+            for (int count = isExact || version == Version ? reader.Read7BitEncodedInt() : 0; count > 0; count--)
             {
-                all.Add(new(reader.ReadString()) { IsNullable = reader.ReadBoolean(), IsOpen = reader.ReadBoolean() });
+                all.Add(new(reader.ReadString())
+                {
+                    IsExact = isExact,
+                    IsNullable = reader.ReadBoolean(),
+                    IsOpen = reader.ReadBoolean(),
+                    KeepsOrder = isExact && reader.ReadBoolean(),
+                    IsStack = isExact && reader.ReadBoolean(),
+                });
             }
 
             all.ForEach(shape => shape.ReadParts(reader, all));
@@ -92,13 +115,18 @@ internal sealed class Shape(string kind)
         OrderedDictionary<Shape, int> all = Reachable();
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);
-        writer.Write(Version);
+        writer.Write(IsExact ? ExactVersion : Version);
         writer.Write7BitEncodedInt(all.Count);
         foreach (Shape shape in all.Keys)
         {
             writer.Write(shape.Kind);
             writer.Write(shape.IsNullable);
             writer.Write(shape.IsOpen);
+            if (IsExact)
+            {
+                writer.Write(shape.KeepsOrder);
+                writer.Write(shape.IsStack);
+            }
         }
 
         foreach (Shape shape in all.Keys)
@@ -126,6 +154,44 @@ internal sealed class Shape(string kind)
 
         return all;
     }
+
+    /// <summary>This shape and all that it contains, each with what another release has in its place.</summary>
+    internal IEnumerable<(Shape Own, Shape Other)> PairWith(Shape? other)
+    {
+        HashSet<(Shape, Shape)> seen = [];
+        Stack<(Shape Own, Shape? Other)> pairs = new([(this, other)]);
+        while (pairs.TryPop(out (Shape Own, Shape? Other) pair))
+        {
+            if (pair is not ({ } ours, { } theirs) || !seen.Add((ours, theirs)))
+            {
+                continue;
+            }
+
+            yield return (ours, theirs);
+            pairs.Push((ours.Item, theirs.Item));
+            pairs.Push((ours.Key, theirs.Key));
+            foreach ((string name, ShapeMember member) in ours.Members.Where(static it => !it.Value.IsComputed))
+            {
+                pairs.Push((member.Shape, theirs.Members.GetValueOrDefault(name)?.Shape));
+            }
+
+            foreach ((string name, Shape derived) in ours.Cases)
+            {
+                pairs.Push((derived, theirs.Cases.GetValueOrDefault(name)));
+            }
+        }
+    }
+
+    /// <summary>Whether another release may write an equal value differently: it may have a name for an enum's
+    /// number, and 0.6.0 wrote a file's URI as a path.</summary>
+    /// <param name="text">A scalar or a key, without the quotes.</param>
+    internal bool IsUnsettled(ReadOnlySpan<byte> text) => kind switch
+    {
+        Choice => Numbering is ""
+            && text[(text.LastIndexOf((byte)' ') + 1)..] is [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..],
+        nameof(Uri) => text.StartsWith("file:"u8),
+        _ => false,
+    };
 
     /// <summary>The shape of a member's value, or of a dictionary's.</summary>
     internal Shape ValueOf(ShapeMember? member) => member?.Shape ?? Item;

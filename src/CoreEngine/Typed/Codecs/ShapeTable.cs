@@ -13,12 +13,20 @@ internal sealed class ShapeTable(JsonUse use)
 
     internal JsonUse Use => use;
 
+    /// <inheritdoc cref="Shape.IsExact"/>
+    internal bool IsExact { get; init; }
+
     /// <param name="describe">Adds the parts to a new shape.</param>
     internal Shape Get<T>(Codec<T> codec, string kind, bool allowsNull, Action<Shape> describe)
     {
         if (!_shapes.TryGetValue((codec, allowsNull), out Shape? shape))
         {
-            _shapes[(codec, allowsNull)] = shape = new(kind) { IsNullable = allowsNull };
+            _shapes[(codec, allowsNull)] = shape = new(kind)
+            {
+                IsNullable = allowsNull,
+                IsExact = IsExact,
+                IsStack = kind == Shape.List && typeof(T).Name.EndsWith("Stack`1", StringComparison.Ordinal),
+            };
             describe(shape);
         }
 

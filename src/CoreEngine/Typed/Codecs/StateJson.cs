@@ -55,9 +55,10 @@ internal static class StateJson
 
     /// <summary>Rewrites the JSON of another release for this one.</summary>
     /// <param name="isConverted">The application's ReadsWith has seen it.</param>
+    /// <param name="isRewritten">That has changed it, so the shape no longer describes it.</param>
     internal static ReadOnlySpan<byte> Adapt(
         ReadOnlySpan<byte> json, byte[] shape, Shape own, JsonElement initial, Func<JsonNode?, JsonNode?>[] migrations,
-        bool isConverted)
+        bool isConverted, bool isRewritten)
     {
         // A migration is no excuse, because it may be about something else.
         if (EnumNumbers.FindChange(own, shape) is { } change)
@@ -67,6 +68,7 @@ internal static class StateJson
 
         // A JSON context stored no structure if it preserved references, and none at all before strict mode.
         Shape stored = Shape.Parse(shape) ?? Shape.Any;
+        ReadOnlySpan<byte> original = json;
         json = Migrate(json, migrations);
         if (!isConverted && stored.Kind == Shape.Opaque
             && (shape is [] ? json.StartsWith("{\"$id\":\"1\""u8) : json.IndexOf("{\"$id\":\""u8) >= 0))
@@ -76,11 +78,19 @@ internal static class StateJson
                 + "attribute to a method that returns Serializers.CopyReferences for such JSON.");
         }
 
+        if (!isRewritten && KindCheck.InState(original, json, stored, own) is { } loss)
+        {
+            throw new InvalidDataException(
+                $"The snapshot cannot be read, because {loss}. Keep the old type, or add a migration to "
+                + "StateMigrations that rewrites the member or moves it to another name.");
+        }
+
         var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
         using (var writer = new Utf8JsonWriter(adapted))
         {
             var root = new JsonCursor(json);
-            new Adapter(writer).Write(ref root, own, IsBareMap(root, own, stored) ? new(Shape.Map) : stored, initial);
+            new Adapter(writer).Write(
+                ref root, own, IsBareMap(root, own, stored) ? new(Shape.Map) : stored, initial, former: null);
         }
 
         return adapted.WrittenSpan;
@@ -106,7 +116,9 @@ internal static class StateJson
     {
         private readonly Stack<string> _path = [];
 
-        internal void Write(ref JsonCursor value, Shape own, Shape stored, JsonElement initial)
+        /// <param name="initial">The value in this release's initial state, if it has one.</param>
+        /// <param name="former">The same for the release that wrote the JSON.</param>
+        internal void Write(ref JsonCursor value, Shape own, Shape stored, JsonElement initial, JsonElement? former)
         {
             if (value.Kind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map
                 && value.CaseIn(own) is { } actual)
@@ -115,7 +127,7 @@ internal static class StateJson
                     && new JsonCursor(JsonMarshal.GetRawUtf8Value(initial)).CaseIn(own) == actual;
                 stored = value.CaseIn(stored) ?? Shape.Any;
                 writer.WriteStartObject();
-                WriteMembers(ref value, actual, stored, isSame ? initial : null, own.Discriminator);
+                WriteMembers(ref value, actual, stored, isSame ? initial : null, former, own.Discriminator);
                 writer.WriteEndObject();
             }
             else if (value.Kind == JsonValueKind.Array && own.IsCollection)
@@ -123,7 +135,7 @@ internal static class StateJson
                 writer.WriteStartArray();
                 while (value.NextItem())
                 {
-                    Write(ref value, own.Item, stored.Item, default);
+                    Write(ref value, own.Item, stored.Item, default, null);
                 }
 
                 writer.WriteEndArray();
@@ -134,7 +146,8 @@ internal static class StateJson
             }
         }
 
-        private void WriteMembers(ref JsonCursor value, Shape own, Shape stored, JsonElement? initial, string tag)
+        private void WriteMembers(
+            ref JsonCursor value, Shape own, Shape stored, JsonElement? initial, JsonElement? former, string tag)
         {
             Dictionary<string, JsonElement>? missing = own.Kind == Shape.Map ? null : initial?.EnumerateObject()
                 .ToDictionary(static each => each.Name, static each => each.Value);
@@ -144,11 +157,12 @@ internal static class StateJson
                 ShapeMember? member = own.Members.GetValueOrDefault(name), old = stored.Members.GetValueOrDefault(name);
                 JsonElement first = default;
                 _ = missing?.Remove(name, out first);
+                JsonElement? earlier = InitialOf(name, old, former);
                 _path.Push(own.Kind == Shape.Map ? "[]" : "." + name);
                 if (own.Kind == Shape.Map || name == tag || member is not null)
                 {
                     writer.WritePropertyName(name);
-                    Write(ref value, own.ValueOf(member), stored.ValueOf(old), first);
+                    Write(ref value, own.ValueOf(member), stored.ValueOf(old), first, earlier);
                 }
                 else if (old is null && own.Computed.Contains(name))
                 {
@@ -158,7 +172,8 @@ internal static class StateJson
                 }
                 else
                 {
-                    RequireUnused(JsonElement.Parse(value.Take(), JsonTree.Deep), old, stored.Kind == Shape.Map);
+                    RequireUnused(
+                        JsonElement.Parse(value.Take(), JsonTree.Deep), old, earlier, stored.Kind == Shape.Map);
                 }
 
                 _ = _path.Pop();
@@ -167,11 +182,20 @@ internal static class StateJson
             WriteMissing(missing ?? [], own);
         }
 
+        /// <summary>A member of an object that the initial state has starts with its value there. Only the class's own
+        /// fields record such objects.</summary>
+        private JsonElement? InitialOf(string name, ShapeMember? old, JsonElement? owner) =>
+            old is null ? null
+            : owner is { ValueKind: JsonValueKind.Object } known && known.TryGetProperty(name, out JsonElement part)
+                ? part
+            : _path.Count == 0 && old.Initial is { } text ? JsonElement.Parse(text, JsonTree.Deep)
+            : null;
+
         private void WriteMissing(Dictionary<string, JsonElement> missing, Shape own)
         {
             foreach ((string name, JsonElement first) in missing)
             {
-                if (own.Members.ContainsKey(name))
+                if (own.Members.GetValueOrDefault(name) is { IsDerived: false })
                 {
                     writer.WritePropertyName(name);
                     first.WriteTo(writer);
@@ -179,13 +203,11 @@ internal static class StateJson
             }
         }
 
-        private void RequireUnused(JsonElement value, ShapeMember? old, bool isKey)
+        private void RequireUnused(JsonElement value, ShapeMember? old, JsonElement? initial, bool isKey)
         {
-            bool isEmpty = new JsonTree().Hash(value, old?.Shape ?? Shape.Any) == 0;
-            bool isUnused = old is null ? isEmpty && !isKey
-                : old.IsComputed || SortedText(value, old.Shape) == old.Initial
-                || (isEmpty && JsonTree.IsComposite(value)
-                    && (old.Initial is "null" || old.Shape.Kind == Shape.Object));
+            // Without a shape, nothing has recorded an initial value.
+            bool isUnused = old is null ? !isKey && new JsonTree().Hash(value, Shape.Any) == 0
+                : old.IsComputed || SortedText(value, old.Shape) == (initial?.GetRawText() ?? old.Initial);
             if (!isUnused)
             {
                 throw new InvalidDataException(

@@ -16,7 +16,8 @@ internal sealed class Changes(Project project, bool storesFields = false)
         "Add", "TryAdd", "AddRange", "AddFirst", "AddLast", "AddOrUpdate", "GetOrAdd", "Insert", "InsertRange",
         "Remove", "TryRemove", "RemoveAt", "RemoveAll", "RemoveRange", "RemoveWhere", "RemoveFirst", "RemoveLast",
         "Clear", "Enqueue", "Dequeue", "TryDequeue", "Push", "Pop", "TryPop", "Sort", "Reverse", "UnionWith",
-        "ExceptWith", "IntersectWith", "Append", "AppendLine",
+        "ExceptWith", "IntersectWith", "Append", "AppendLine", "SymmetricExceptWith", "AddBefore", "AddAfter",
+        "EnqueueRange", "EnqueueDequeue", "DequeueEnqueue", "PushRange", "TryUpdate", "TryTake", "SetAt",
     ];
 
     private readonly Origins _origins = new(project);
@@ -28,6 +29,7 @@ internal sealed class Changes(Project project, bool storesFields = false)
     internal static IEnumerable<IOperation> TargetsOf(IOperation operation) => (operation switch
     {
         IDeconstructionAssignmentOperation { Target: ITupleOperation tuple } => tuple.Elements.Where(IsStorage),
+        _ when operation.Operator() is { IsStatic: false } => [operation.Receiver()],
 
         // A lazily filled cache has the same content whenever it is filled.
         ICoalesceAssignmentOperation => [],
@@ -60,7 +62,10 @@ internal sealed class Changes(Project project, bool storesFields = false)
         _ => true,
     };
 
+    /// <summary>A method that returns a sequence, as <c>SortedSet.Reverse</c> does, leaves its receiver alone.
+    /// </summary>
     private static bool IsMutator(IMethodSymbol method) => Mutators.Contains(method.Name)
+        && method.OriginalDefinition.ReturnType.ItemType() is null
         && (method.IsIn("System.Collections") || method.IsIn("System.Text.StringBuilder"))
         && !method.IsIn("System.Collections.Immutable");
 
@@ -69,11 +74,11 @@ internal sealed class Changes(Project project, bool storesFields = false)
 
     private IEnumerable<IOperation> Changed(IOperation operation) => !storesFields ? TargetsOf(operation)
         : (operation is ICoalesceAssignmentOperation { Target: var cache } ? [cache] : TargetsOf(operation))
-            .Where(it => (operation is IInvocationOperation || IsStorage(it)) && !it.Symbol().IsMarked("NotStored"));
+            .Where(it => (operation.IsInvocation() || IsStorage(it)) && !it.Symbol().IsMarked("NotStored"));
 
     private ISymbol[] InCallee(IOperation call)
     {
-        bool runsCode = call is IInvocationOperation || (storesFields && call is IPropertyReferenceOperation);
+        bool runsCode = call.IsInvocation() || (storesFields && call is IPropertyReferenceOperation);
         if (!runsCode || _callDepth == CallDepthMax || project.CodeOf(call) is not { } code)
         {
             return [];

@@ -124,9 +124,7 @@ internal sealed class CommandCode
             Implementations(property.GetMethod, operation).Append(Origins.IsShared(property) ? property : null),
         IFieldReferenceOperation { Field: var field } when Origins.IsShared(field) => [field],
         IInvocationOperation or IMethodReferenceOperation => Implementations(operation.Symbol(), operation),
-        IBinaryOperation binary => [binary.OperatorMethod],
-        IConversionOperation conversion => [conversion.OperatorMethod],
-        _ => [],
+        _ => Implementations(operation.Operator(), operation),
     };
 
     /// <summary>A member's initializer has no effect if the creation assigns that member.</summary>

@@ -107,6 +107,6 @@ internal sealed class LateRejections(CommandCode code, Changes changes)
     }
 
     private static bool AssignsState(IOperation operation) =>
-        operation is not IInvocationOperation
+        !operation.IsInvocation()
         && Changes.TargetsOf(operation).Any(static target => Machine.IsStateProperty(target.Symbol()));
 }

@@ -47,7 +47,7 @@ internal static class LocalInputs
             : code.Machine.IsGenerated && SortsByCulture(step) ? Rules.Culture
             : IsSetting(member) ? Rules.InputOutput
             : IsUnstableHash(step, code.Project) ? Rules.HashCode
-            : UsesCulture(step) && !step.Ancestors().Any(static each => each is IThrowOperation) ? Rules.Culture
+            : UsesCulture(step) && !new ExceptionText(code).IsOnlyUse(step) ? Rules.Culture
             : null;
     }
 

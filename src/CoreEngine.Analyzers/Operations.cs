@@ -33,8 +33,23 @@ internal static class Operations
         IMemberReferenceOperation reference => reference.Member,
         IParameterReferenceOperation reference => reference.Parameter,
         ILocalReferenceOperation reference => reference.Local,
+        _ => operation.Operator() is { IsStatic: false } inPlace ? inPlace : null,
+    };
+
+    /// <summary>The user-defined operator that an operation runs.</summary>
+    internal static IMethodSymbol? Operator(this IOperation? operation) => operation switch
+    {
+        ICompoundAssignmentOperation it => it.OperatorMethod,
+        IIncrementOrDecrementOperation it => it.OperatorMethod,
+        IBinaryOperation it => it.OperatorMethod,
+        IUnaryOperation it => it.OperatorMethod,
+        IConversionOperation it => it.OperatorMethod,
         _ => null,
     };
+
+    /// <summary>An instance operator such as <c>+=</c> is a call on its left side, and assigns nothing.</summary>
+    internal static bool IsInvocation(this IOperation operation) =>
+        operation is IInvocationOperation || operation.Operator() is { IsStatic: false };
 
     /// <summary>The expression before the dot, also for an extension method.</summary>
     internal static IOperation? Receiver(this IOperation? operation) => (operation switch
@@ -44,12 +59,16 @@ internal static class Operations
         IMemberReferenceOperation reference => reference.Instance,
         IArrayElementReferenceOperation element => element.ArrayReference,
         IImplicitIndexerReferenceOperation element => element.Instance,
+        ICompoundAssignmentOperation { OperatorMethod.IsStatic: false } call => call.Target,
+        IIncrementOrDecrementOperation { OperatorMethod.IsStatic: false } call => call.Target,
         _ => null,
     }).WithoutConversions();
 
-    internal static IOperation? Argument(this IOperation call, int ordinal) => call.ChildOperations
-        .OfType<IArgumentOperation>().FirstOrDefault(each => each.Parameter?.Ordinal == ordinal)?.Value
-        .WithoutConversions();
+    internal static IOperation? Argument(this IOperation call, int ordinal) =>
+        (call is ICompoundAssignmentOperation { OperatorMethod.IsStatic: false } compound
+            ? compound.Value
+            : call.ChildOperations.OfType<IArgumentOperation>()
+                .FirstOrDefault(each => each.Parameter?.Ordinal == ordinal)?.Value).WithoutConversions();
 
     /// <summary>The values that a method or lambda returns, without those of the lambdas inside it.</summary>
     internal static IEnumerable<IOperation> Returns(this IOperation body) =>

@@ -17,7 +17,7 @@ internal sealed class Origins(Project project)
     [
         "GetValueOrDefault", "First", "FirstOrDefault", "Single", "SingleOrDefault", "Last", "LastOrDefault", "Find",
         "Peek", "ElementAt", "MinBy", "MaxBy", "Where", "OrderBy", "OrderByDescending", "ThenBy", "Skip", "Take",
-        "OfType", "AsReadOnly",
+        "OfType", "AsReadOnly", "Reverse", "GetViewBetween",
     ];
 
     /// <summary>Whether an origin means the same in every method.</summary>
@@ -31,6 +31,7 @@ internal sealed class Origins(Project project)
         _ when IsShared(origin) => origin,
         IParameterSymbol parameter when parameter.ContainingSymbol.Is(call.Symbol()) =>
             Of(call.Argument(parameter.Ordinal), depth),
+        IParameterSymbol { ContainingType.IsExtension: true } parameter => Of(PassedTo(parameter, call), depth),
         ITypeSymbol => Of(call.Receiver(), depth),
         _ => null,
     };
@@ -49,6 +50,25 @@ internal sealed class Origins(Project project)
         IArrayElementReferenceOperation or IImplicitIndexerReferenceOperation => Of(value.Receiver(), depth),
         _ => null,
     };
+
+    /// <summary>The receiver belongs to its extension block, and not to the member. A call through the static class
+    /// passes it first.</summary>
+    private static IOperation? PassedTo(IParameterSymbol parameter, IOperation call)
+    {
+        INamedTypeSymbol block = parameter.ContainingType;
+        bool isReceiver = parameter.ContainingSymbol is INamedTypeSymbol;
+        if (block.Is(call.Symbol()?.ContainingType))
+        {
+            return isReceiver ? call.Receiver() : null;
+        }
+
+        IMethodSymbol? member = block.GetMembers().OfType<IMethodSymbol>()
+            .FirstOrDefault(it => it.AssociatedExtensionImplementation.Is(call.Symbol()));
+        return member is null ? null
+            : isReceiver ? call.Argument(0)
+            : member.Is(parameter.ContainingSymbol) ? call.Argument(parameter.Ordinal + (member.IsStatic ? 0 : 1))
+            : null;
+    }
 
     /// <summary>The expression that a local variable gets its first value from, or takes a part of.</summary>
     private static IOperation? SourceOf(ILocalSymbol local, IOperation use)

@@ -26,7 +26,7 @@ internal sealed class QueryRules
             from step in code.Steps
             from target in Changes.TargetsOf(step.Operation)
             where code.IsState(code.Origins.Of(target), step.Owner)
-            let changed = step.Operation is IInvocationOperation ? target : target.Receiver()
+            let changed = step.Operation.IsInvocation() ? target : target.Receiver()
             select IsCollectionMember(changed) ? changed.Symbol() : changed?.Type);
     }
 

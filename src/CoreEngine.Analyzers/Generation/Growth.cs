@@ -61,6 +61,7 @@ internal sealed class Growth(Project project)
     private bool MayAdd(IOperation operation) => operation switch
     {
         IInvalidOperation or IDynamicInvocationOperation or IDynamicIndexerAccessOperation => true,
+        _ when operation.Operator() is { IsStatic: false } inPlace => MayAddIn(inPlace, operation),
         IDeconstructionAssignmentOperation { Target: var tuple } => tuple.DescendantsAndSelf()
             .Any(it => it.Parent is ITupleOperation && it is not ITupleOperation && MayStore(it, null, isNewKey: true)),
         IAssignmentOperation it => MayStore(it.Target, it.Value, isNewKey: it is not ICompoundAssignmentOperation)

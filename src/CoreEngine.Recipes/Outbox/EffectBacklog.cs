@@ -123,11 +123,17 @@ public sealed class EffectBacklog
         }
 
         OutboxRefusal refusal = CheckCapacity(limits, effects.Length, bytes);
-        if (refusal != OutboxRefusal.None)
+        if (refusal == OutboxRefusal.None)
         {
-            return refusal;
+            Store(context, effects);
         }
 
+        return refusal;
+    }
+
+    /// <summary>Stores copies of the effects of a command that was admitted, whatever the limits.</summary>
+    internal void Store(CommandContext context, ReadOnlySpan<Effect> effects)
+    {
         long emittedMs = context.Stamp == 0 ? StoredEffect.NowMs : (long)(context.Stamp >> 16);
         lock (_gate)
         {
@@ -141,9 +147,12 @@ public sealed class EffectBacklog
                 Notify(stored.Key);
             }
         }
-
-        return OutboxRefusal.None;
     }
+
+    /// <summary>Whether it holds twice the limits, where even commands that promise to emit nothing must wait.
+    /// </summary>
+    internal bool IsOverrun(OutboxLimits limits) =>
+        _pending.Count >= 2L * limits.MaxEffects || _pending.Bytes >= 2L * limits.MaxBytes;
 
     /// <summary>Looks only at earlier commands, so a command that may begin to emit under a key may finish.</summary>
     internal OutboxRefusal CheckKey(OutboxLimits limits, string? key) =>

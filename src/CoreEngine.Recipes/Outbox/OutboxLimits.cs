@@ -18,7 +18,8 @@ public sealed record OutboxLimits
     public int MaxBytes { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>The most effects that one command is expected to emit. A typed state machine refuses a command before
-    /// running it unless this many still fit. The default is 1,000.</summary>
+    /// running it unless this many still fit. One that emits more can exceed <see cref="MaxEffects"/>. The default is
+    /// 1,000.</summary>
     public int HeadroomEffects { get; init; } = 1000;
 
     /// <summary>The same in bytes. The default is 4 MiB.</summary>
@@ -26,6 +27,7 @@ public sealed record OutboxLimits
 
     /// <summary>A key that holds this percentage of <see cref="MaxEffects"/> or <see cref="MaxBytes"/> takes no further
     /// command, which leaves space for the other keys. From 1 to 100. The default, 100, sets no limit.</summary>
+    /// <remarks>A state machine with a mutable state must name each command's key in <c>KeyOf</c>.</remarks>
     public int MaxKeyPercent { get; init; } = 100;
 
     internal static OutboxLimits Default { get; } = new();

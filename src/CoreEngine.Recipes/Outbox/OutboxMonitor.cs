@@ -96,7 +96,8 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         if (limits is { HasShare: true } && pending.Queues.FirstOrDefault(limits.IsFull) is { } full)
         {
             yield return $"the outbox refuses commands for keys that hold {limits.MaxKeyPercent}% of it, such as "
-                + $"{Quote(full.Head.Key)}. Repair their destination, purge them or raise OutboxLimits.MaxKeyPercent";
+                + $"{Quote(full.Head.Key)}. Repair their destination, purge them or raise "
+                + "OutboxLimits.MaxKeyPercent. If such a key still grows, override KeyOf so that it names the key";
         }
 
         StoredEffect? oldest = pending.Heads.Where(static it => it.Parking is null).MinBy(static it => it.EmittedMs);

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using CoreEngine.Generated;
 using CoreEngine.Typed;
 
@@ -16,10 +17,17 @@ namespace CoreEngine.Recipes.Outbox;
 public abstract class OutboxStateMachine<TState, TCommand, TReply>
     : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine
 {
+    /// <summary>What an effect counts beside its size, towards the most that one command can emit.</summary>
+    private const int EffectOverheadBytes = 64;
+
     private readonly StrongBox<bool> _isReplySkipped;
     private readonly OutboxLimits _configured;
     private readonly List<Effect> _emitted = [];
     private long _emittedBytes;
+    private bool _hasReportedNullKey;
+
+    /// <summary>The current command's changes could not be undone, so all that it emits is stored.</summary>
+    private bool _acceptsAll;
 
     /// <summary>The limits of the command that is being applied; null outside Apply.</summary>
     private OutboxLimits? _limits;
@@ -80,12 +88,21 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
 
     private EffectBacklog Backlog => base.State.Backlog;
 
+    /// <summary>Only an assignment can change the state, so a rejection undoes every change.</summary>
+    private bool CanRollBack => !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string
+        || FormerState is { IsDeclared: true, IsPlainValue: true };
+
+    /// <summary>Until 0.6.0, Emit rejected in the middle of any command. A group gets its secret at one index, once no
+    /// member is that old.</summary>
+    private bool DecidesBeforeApply => Rules.Secret is not null;
+
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
     /// <exception cref="CommandRejectedException">Fails this command and drops what it has emitted. An assignment to
     /// <see cref="State"/> is undone, but a change inside it is not. Any other exception stops the group.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
 
-    /// <summary>Whether a command might emit effects. Return false to let it run while the backlog is full.</summary>
+    /// <summary>Whether a command might emit effects. Return false to let it run while the backlog is full, up to twice
+    /// its limits.</summary>
     protected virtual bool MayEmit(TCommand command) => true;
 
     /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.FreesMemory"/>
@@ -100,18 +117,34 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     protected virtual string? KeyOf(TCommand command) => null;
 
     /// <summary>Emits a copy of the payload, which is delivered if Apply returns.</summary>
-    /// <param name="key">Effects with equal keys are delivered in order.</param>
+    /// <param name="key">Effects with equal keys are delivered in order. Null counts as the empty key.</param>
     /// <param name="payload">The bytes that the sink receives.</param>
-    /// <exception cref="CommandRejectedException">The key is null, or it is full and <see cref="KeyOf"/> did not name
-    /// it, or the command emits more than the headroom in <see cref="OutboxLimits"/> and the rest does not fit. Such a
-    /// command must emit before it changes the state.</exception>
-    /// <exception cref="InvalidOperationException">The caller is not Apply.</exception>
+    /// <remarks>The limits were checked before the command began, so it accepts the effect even beyond them.</remarks>
+    /// <exception cref="CommandRejectedException">The key is null or full, or the effect does not fit. This happens
+    /// only if <see cref="State"/> is a string or a value without references, which is then rolled back, or while a
+    /// member runs 0.6.0.</exception>
+    /// <exception cref="InvalidOperationException">The caller is not Apply, or the command has emitted 512 MiB.
+    /// </exception>
     protected void Emit(string key, ReadOnlySpan<byte> payload)
     {
         OutboxLimits limits = _limits ?? throw new InvalidOperationException("Call Emit only from Apply.");
-        Backlog.CheckKey(limits, key).EnsureSuccess();
-        var effect = new Effect(key, payload.ToArray());
-        Backlog.CheckCapacity(limits, _emitted.Count + 1, _emittedBytes + effect.Bytes).EnsureSuccess();
+        if (!_acceptsAll)
+        {
+            Backlog.CheckKey(limits, key).EnsureSuccess();
+        }
+        else if (_emittedBytes + payload.Length + ((long)_emitted.Count * EffectOverheadBytes) >= OutboxLimits.BytesMax)
+        {
+            throw new InvalidOperationException(
+                "One command has emitted 512 MiB of effects, which no backlog can take. Emit them in several commands, "
+                + "or in several runs of an alarm.");
+        }
+
+        var effect = new Effect(key ?? ReplaceNullKey(), payload.ToArray());
+        if (!_acceptsAll)
+        {
+            Backlog.CheckCapacity(limits, _emitted.Count + 1, _emittedBytes + effect.Bytes).EnsureSuccess();
+        }
+
         _emitted.Add(effect);
         _emittedBytes += effect.Bytes;
     }
@@ -131,26 +164,15 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
                 : throw new CommandRejectedException("The outbox command is out of date.");
         }
 
-        // A mutable state cannot be rolled back, so a full backlog must refuse the command before it runs.
-        OutboxLimits limits = command.Limits!;
-        if (MayEmit(command.Value))
-        {
-            limits = WithOverflow(limits, command.Value, context.Index);
-            Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).EnsureSuccess();
-            if (limits.HasShare && KeyOf(command.Value) is { } key)
-            {
-                Backlog.CheckKey(limits, key).EnsureSuccess();
-            }
-        }
-
+        OutboxLimits limits = Admit(command.Value, command.Limits!, context.Index);
         TState before = State;
         FormerState? former = Former;
         former?.Save();
         try
         {
-            _limits = limits;
+            (_limits, _acceptsAll) = (limits, DecidesBeforeApply && !CanRollBack);
             TReply reply = Apply(command.Value, context);
-            Backlog.Emit(context, limits, [.. _emitted]).EnsureSuccess();
+            Backlog.Store(context, CollectionsMarshal.AsSpan(_emitted));
             return reply;
         }
         catch (CommandRejectedException)
@@ -168,6 +190,39 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             (_limits, _emittedBytes) = (null, 0);
             _emitted.Clear();
         }
+    }
+
+    /// <summary>Refuses a command before it runs if there is no space, because a mutable state cannot be rolled back.
+    /// </summary>
+    /// <returns>The limits under which it runs.</returns>
+    private OutboxLimits Admit(TCommand command, OutboxLimits limits, ulong index)
+    {
+        if (!MayEmit(command))
+        {
+            (DecidesBeforeApply && Backlog.IsOverrun(limits) ? OutboxRefusal.BacklogFull : default).EnsureSuccess();
+            return limits;
+        }
+
+        limits = WithOverflow(limits, command, index);
+        Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).EnsureSuccess();
+        if (limits.HasShare && KeyOf(command) is { } key)
+        {
+            Backlog.CheckKey(limits, key).EnsureSuccess();
+        }
+
+        return limits;
+    }
+
+    private string ReplaceNullKey()
+    {
+        if (!_hasReportedNullKey)
+        {
+            _hasReportedNullKey = true;
+            LogWarning("a command emitted an effect with a null key, which is delivered under the empty key. Validate "
+                + "the command before emitting");
+        }
+
+        return "";
     }
 
     /// <summary>With default limits, lets other keys continue after one has filled the backlog.</summary>
@@ -192,8 +247,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             return former.IsDeclared ? OutboxLimits.Overflow : throw Undecided(index, "meets a full backlog");
         }
 
-        bool isImmutable = !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string;
-        return isImmutable ? OutboxLimits.Overflow : limits;
+        return CanRollBack ? OutboxLimits.Overflow : limits;
     }
 
     private static UnreadableCommandException Undecided(ulong index, string cause) => new(

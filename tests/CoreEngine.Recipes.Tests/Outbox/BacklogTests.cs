@@ -103,14 +103,60 @@ public class BacklogTests
 
         CommandResult<int> rejected = await cluster.TrySendAsync(new("a", "reject"));
         Assert.Equal((CommandStatus.Rejected, OutboxRefusal.None), (rejected.Status, rejected.GetOutboxRefusal()));
-        Assert.Equal(OutboxRefusal.TooLarge, (await cluster.TrySendAsync(new("a", "x", 5))).GetOutboxRefusal());
-        Assert.Equal(OutboxRefusal.MissingKey, (await cluster.TrySendAsync(new(null, "x"))).GetOutboxRefusal());
         foreach (string garbage in (string[])["", "{}", "\u0001outbox", "\u0001outbox\u0001\u007f", "\u0001outbox\0"])
         {
             _ = await cluster.Groups[1].Group.ProposeAsync(System.Text.Encoding.UTF8.GetBytes(garbage));
         }
 
         Assert.Equal(0, (await cluster.UntilStatusAsync(_ => true)).PendingEffects);
+    }
+
+    [SimulatedFact]
+    public async Task A_command_that_was_admitted_keeps_all_its_effects_and_the_next_one_is_refused_before_it_runs()
+    {
+        await using OutboxCluster cluster = await StartAsync(3, Small);
+        cluster.Dispatch(new DelegateSink(_ => new(DeliveryStatus.Unavailable)));
+
+        Assert.Equal(1, (await cluster.TrySendAsync(new(null, "no key"))).Reply);
+        Assert.Equal(2, (await cluster.TrySendAsync(new("a", "beyond the limit", 6))).Reply);
+        Assert.Equal(OutboxRefusal.BacklogFull, (await cluster.TrySendAsync(new("b", "x"))).GetOutboxRefusal());
+        Assert.Equal(3, (await cluster.TrySendAsync(new("b", "undeclared"))).Reply);
+        Assert.Equal(
+            OutboxRefusal.BacklogFull, (await cluster.TrySendAsync(new("b", "undeclared"))).GetOutboxRefusal());
+
+        Assert.Equal(["no key", "beyond the limit", "undeclared"], cluster.Groups[1].Machine.State);
+        Assert.Equal(8, (await cluster.UntilStatusAsync(_ => true)).PendingEffects);
+        Assert.Single((await cluster.Dispatchers[1].ListPendingAsync("")).Value!);
+    }
+
+    /// <summary>Entries from before the group's secret must replay as 0.6.0 applied them.</summary>
+    [Theory]
+    [InlineData("a", "more than twenty bytes", 1, OutboxRefusal.TooLarge)]
+    [InlineData("b", "x", 4, OutboxRefusal.BacklogFull)]
+    [InlineData(null, "x", 1, OutboxRefusal.MissingKey)]
+    [InlineData("full", "unnamed", 1, OutboxRefusal.KeyFull)]
+    public void Emit_rejects_only_until_the_group_has_a_secret(string? key, string text, int copies, OutboxRefusal old)
+    {
+        OutboxLimits limits = Small with { MaxBytes = 20, HeadroomBytes = 1, MaxKeyPercent = 25 };
+        var mailer = new Mailer { Rules = new(IsStrict: true, 0, false) };
+        EffectBacklog backlog = ((IOutboxMachine)mailer).Backlog;
+        _ = mailer.Run(new("full", "first"), limits);
+
+        var rejection = Assert.Throws<CommandRejectedException>(() => mailer.Run(new(key, text, copies), limits));
+        Assert.StartsWith($"Outbox {old}", rejection.Message, StringComparison.Ordinal);
+        Assert.Equal((2, 1), (mailer.State.Count, backlog.Read((pending, _) => pending.Count)));
+
+        mailer.Rules = mailer.Rules with { Secret = new byte[32] };
+        Assert.Equal(3, mailer.Run(new(key, text, copies), limits));
+        Assert.Equal(1 + copies, backlog.Read((pending, _) => pending.Count));
+    }
+
+    [Fact]
+    public void A_command_that_emits_more_than_any_backlog_takes_is_a_fault_and_no_rejection()
+    {
+        var mailer = new Mailer { Rules = new(IsStrict: true, 0, false) { Secret = new byte[32] } };
+        var error = Assert.Throws<InvalidOperationException>(() => mailer.Run(new("a", "huge"), new()));
+        Assert.Contains("several commands", error.Message, StringComparison.Ordinal);
     }
 
     [SimulatedFact]

@@ -11,13 +11,22 @@ internal sealed record Mail(string? Key, string Text, int Copies = 1);
 internal sealed class Mailer(OutboxLimits? limits = null) : OutboxStateMachine<List<string>, Mail, int>(
     [], new PlainJson<List<string>>(), new PlainJson<Mail>(), new PlainJson<int>(), limits)
 {
-    protected override bool MayEmit(Mail command) => command.Copies > 0;
+    /// <summary>Applies a command without an engine.</summary>
+    internal int Run(Mail mail, OutboxLimits limits) =>
+        Apply(new OutboxCommand<Mail>(mail, limits, null), new(1, 1, 0));
+
+    protected override bool MayEmit(Mail command) => command is { Copies: > 0, Text: not "undeclared" };
 
     protected override string? KeyOf(Mail command) => command.Text == "unnamed" ? null : command.Key;
 
     protected override int Apply(Mail command, CommandContext context)
     {
         State.Add(command.Text);
+        if (command.Text == "huge")
+        {
+            Emit(command.Key!, new byte[OutboxLimits.BytesMax]);
+        }
+
         for (int i = 0; i < command.Copies; i++)
         {
             Emit(command.Key!, command.Text);

@@ -135,7 +135,7 @@ public class OperationTests
         Assert.Equal(OutboxRefusal.KeyFull, (await cluster.TrySendAsync(new("a", "by count"))).GetOutboxRefusal());
         Assert.Equal(OutboxRefusal.KeyFull, (await cluster.TrySendAsync(new("c", "by bytes"))).GetOutboxRefusal());
         Assert.Equal(7, (await cluster.TrySendAsync(new("b", "b1"))).Reply);
-        Assert.Equal(OutboxRefusal.KeyFull, (await cluster.TrySendAsync(new("a", "unnamed"))).GetOutboxRefusal());
+        Assert.Equal(8, (await cluster.TrySendAsync(new("a", "unnamed"))).Reply);
         Assert.Contains(cluster.Dispatchers[1].Problems, text => text.Contains("hold 25%", StringComparison.Ordinal));
 
         await PurgeAsync(cluster.Dispatchers[1], "a");

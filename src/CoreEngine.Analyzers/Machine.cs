@@ -116,6 +116,7 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
 
         ISymbol? backing = symbol.ContainingType.GetMembers($"<{symbol.Name}>k__BackingField").FirstOrDefault();
         return !symbol.IsMarked("NotStored") && !backing.IsMarked("NotStored")
+            && !((symbol as IFieldSymbol)?.AssociatedSymbol).IsMarked("NotStored")
             && (symbol is not IPropertySymbol { SetMethod: null } || backing is not null);
     }
 

@@ -29,6 +29,19 @@ internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProv
     /// <summary>An editor also has the source of other projects, but this compilation cannot bind it.</summary>
     internal bool Declares(ISymbol? symbol) => compilation.Assembly.Is(symbol?.ContainingAssembly);
 
+    /// <summary>Whether a type is from another project or a package, and not the framework's or the engine's.</summary>
+    internal bool IsLibrary(ITypeSymbol type) =>
+        type is INamedTypeSymbol { TypeKind: not TypeKind.Error, ContainingAssembly.Name: var assembly }
+        && !Declares(type) && !type.IsIn("System") && !type.IsIn("Microsoft")
+        && assembly.Split('.')[0] is not "CoreEngine";
+
+    /// <summary>The types among which the subclasses of this one are searched.</summary>
+    internal IEnumerable<INamedTypeSymbol> TypesNear(ITypeSymbol type) =>
+        IsLibrary(type) ? Types.Concat(TypesIn(type.ContainingAssembly.GlobalNamespace)) : Types;
+
+    internal string? PathOf(IAssemblySymbol assembly) =>
+        (compilation.GetMetadataReference(assembly) as PortableExecutableReference)?.FilePath;
+
     internal CommandCode CommandsOf(Machine machine) => _commands.GetOrAdd(machine.Type, _ => new(this, machine));
 
     /// <summary>The body of a method or accessor, or the initializer of a field or property; null without source.

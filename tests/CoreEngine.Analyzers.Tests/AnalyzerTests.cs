@@ -102,24 +102,6 @@ public class AnalyzerTests
         [DiagnosticSeverity.Error],
         (await AnalyzeAsync(Read("Replicated.txt"), "")).Select(it => it.Severity).Distinct());
 
-    [Theory]
-    [InlineData("[Replicated]")]
-    [InlineData("", "CE1020")]
-    public void A_type_from_another_project_needs_the_attribute_there(string attribute, params string[] errors)
-    {
-        SyntaxTree money = CSharpSyntaxTree.ParseText($"{attribute} public partial record Money(long Cents);");
-        using var image = new MemoryStream();
-        Assert.True(Generate(Prelude.WithAssemblyName("Other").AddSyntaxTrees(money), out _).Emit(image).Success);
-
-        Compilation till = Generate(
-            Prelude.AddReferences(MetadataReference.CreateFromImage(image.ToArray())).AddSyntaxTrees(
-                CSharpSyntaxTree.ParseText(
-                    "[Replicated] partial class Till { [Command] public void Pay(Money m) { } }")),
-            out var refused);
-        Assert.Equal(errors, refused.Select(static it => it.Id));
-        Assert.DoesNotContain(till.GetDiagnostics(), static it => it.Severity == DiagnosticSeverity.Error);
-    }
-
     [Fact]
     public void Only_commands_that_cannot_enlarge_the_state_pass_a_full_memory_budget()
     {
@@ -150,7 +132,8 @@ public class AnalyzerTests
         Compilation compilation = Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source)), out var refused);
         var all = await compilation
             .WithAnalyzers(
-                [new StateMachineAnalyzer(), new DiscardAnalyzer()], new AnalyzerOptions([], new Settings(setting)))
+                [new StateMachineAnalyzer(), new DiscardAnalyzer(), new StoredTypeAnalyzer()],
+                new AnalyzerOptions([], new Settings(setting)))
             .GetAllDiagnosticsAsync();
         string errors =
             string.Join('\n', all.Where(static it => it is { Severity: DiagnosticSeverity.Error, Id: [_, 'S', ..] }));
@@ -158,7 +141,7 @@ public class AnalyzerTests
         return [.. refused, .. all.Where(static each => !each.Id.StartsWith("CS", StringComparison.Ordinal))];
     }
 
-    private static Compilation Generate(Compilation source, out ImmutableArray<Diagnostic> refused)
+    internal static Compilation Generate(Compilation source, out ImmutableArray<Diagnostic> refused)
     {
         GeneratorDriver driver = CSharpGeneratorDriver.Create(new ReplicatedGenerator())
             .RunGeneratorsAndUpdateCompilation(source, out Compilation whole, out refused);

@@ -109,7 +109,10 @@ internal sealed class CodecWriter
     private string? FindObstacle(ITypeSymbol type) => type switch
     {
         { TypeKind: TypeKind.Error } => $"the type '{type}' is unknown, or comes from another source generator.",
-        _ when !_unit.CanUse(type) => $"'{_unit.Type.Name}' cannot use the type '{type}'. Make it internal.",
+        _ when !_unit.CanUse(type) => $"'{_unit.Type.Name}' cannot use the type '{type}'. Make it "
+            + (_unit.Project.Declares(type) ? "internal." : "public, or copy the data into a type of your own."),
+        { Name: "JsonElement" } when _unit.KeepsJsonFormat =>
+            "a JSON context wrote a JsonElement as nested JSON, and a replicated class stores its text. Use a string.",
         _ when Code.Of(type).Length > NameLengthMax => $"'{type.Name}' contains ever larger instances of itself.",
         _ => null,
     };

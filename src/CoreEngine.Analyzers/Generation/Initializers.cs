@@ -34,7 +34,7 @@ internal sealed class Initializers(Unit unit)
             return null;
         }
 
-        ITypeSymbol type = field.Field.Type;
+        ITypeSymbol type = field.Type;
         return parameter is null ? ValueOf(source, type, codec)
             : !IsOwn(field, parameter) ? null
             : parameter.HasExplicitDefaultValue ? Code.Constant(parameter.ExplicitDefaultValue, type)

@@ -128,7 +128,8 @@ internal sealed class JsonFormat(Unit unit, INamedTypeSymbol type)
 
         bool Uses(IMethodSymbol? method) => CodeOf(method).Any(step => Names(step, field));
         ISymbol? shown = Written.FirstOrDefault(it => Uses((it as IPropertySymbol)?.GetMethod));
-        if (shown is not null || ConditionOf(member) is not null || _members.Any(it => Uses(ReaderOf(it))))
+        if (shown is not null || ConditionOf(member) is not null || _members.Any(it => Uses(ReaderOf(it)))
+            || !unit.Project.Declares(field.Field))
         {
             Refuse(
                 field.Declared,

@@ -76,8 +76,8 @@ internal sealed class MethodModel(IMethodSymbol method)
                 : parameter.NullableAnnotation == NullableAnnotation.Annotated ? "default" : null;
             codecs.Objects.AddField(
                 (arguments, codec), (StoredNameOf(parameter), parameter),
-                (parameter.Type, codecs.Of(parameter.Type, parameter)), $"it.{name}", $"it with {{ {name} = value }}",
-                initial);
+                (Code.Of(parameter.Type), codecs.Of(parameter.Type, parameter)), $"it.{name}",
+                $"it with {{ {name} = value }}", initial);
         }
 
         string result = method.ReturnsVoid ? $"{Code.Model}.Void" : codecs.Of(method.ReturnType, method);
@@ -111,12 +111,12 @@ internal sealed class MethodModel(IMethodSymbol method)
 
     private static bool MayBeLazy(ITypeSymbol type, Project project, List<ITypeSymbol> seen)
     {
-        bool isNew = project.Declares(type) && !seen.Any(type.Is);
+        bool isNew = (project.Declares(type) || project.IsLibrary(type)) && !seen.Any(type.Is);
         seen.Add(type);
         IEnumerable<ITypeSymbol> parts =
         [
             .. type is IArrayTypeSymbol array ? [array.ElementType] : (type as INamedTypeSymbol)?.TypeArguments ?? [],
-            .. from kind in isNew ? project.Types : []
+            .. from kind in isNew ? project.TypesNear(type) : []
                where kind.SelfAndBases().Concat(kind.AllInterfaces).Any(type.Is)
                from stored in StoredField.Of(kind, project)
                select stored.Field.Type,

@@ -12,10 +12,13 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
     internal const int FieldsMax = 128;
 
     private const string IfNoState = "If it is no state, mark it with [NotStored].";
+    private const string IfForeign = "If you cannot change the type, copy its data into a record of your own.";
 
     private static readonly SymbolDisplayFormat Declaration = Code.Format
         .WithGenericsOptions(
             SymbolDisplayGenericsOptions.IncludeTypeParameters | SymbolDisplayGenericsOptions.IncludeTypeConstraints);
+
+    private readonly ReflectionWriter _reflection = new(unit, codecs);
 
     internal string Of(ITypeSymbol type, ISymbol member)
     {
@@ -34,7 +37,9 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
     internal string OfFields(INamedTypeSymbol type, ISymbol member, bool isMachine)
     {
         string name = Code.Of(type);
-        StoredField[] all = [.. StoredField.Of(type, unit.Project)];
+        var library = new LibraryCode(type, unit.Project);
+        StoredField[] all = [.. StoredField.Of(type, unit.Project)
+            .Where(it => unit.Project.Declares(it.Field) || !(it.IsStackTrace || library.IsCache(it)))];
         StoredField[] fields = [.. all.Where(static it => it.IsStored)];
         string codec = codecs.Declare(name, Creation(type, fields), out bool isNew);
         if (!isNew)
@@ -42,28 +47,26 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             return codec;
         }
 
-        Check(type, all, isMachine);
-        CheckLosses(type, fields, isMachine);
+        ISymbol outer = unit.Site;
+        unit.Site = unit.Project.Declares(member) ? member : outer;
+        Check(type, all, library, isMachine);
+        CheckLosses(type, fields, library, isMachine);
         JsonFormat? json = unit.KeepsJsonFormat && !isMachine ? new(unit, type) : null;
-        foreach (StoredField field in fields)
+        foreach (INamedTypeSymbol level in StoredField.LevelsOf(type, unit.Project)
+            .Where(static it => it.TypeKind != TypeKind.Interface))
         {
-            string access = $"{Accessor(field.Field)}({(type.IsValueType ? "ref " : "")}it)";
-            if (!isMachine && field.IsExtensionData)
+            foreach (StoredField field in fields.Where(it => level.Is(it.Field.ContainingType)))
             {
-                string empty = field.Field.NullableAnnotation == NullableAnnotation.Annotated ? "" : " ?? new()";
-                codecs.AddStatement($"{Code.Model}.AddExtensionData<{name}>({codec}, static it => {access}, "
-                    + $"static (it, value) => {{ {access} = value{empty}; return it; }});");
-                continue;
+                AddField((type, codec), field, library, json, isMachine);
             }
 
-            bool isConverted = JsonFormat.ConverterOf(json?.MemberOf(field)) is not null
-                && field.Field.Type.WithoutNullable()!.TypeKind == TypeKind.Enum;
-            string value = codecs.Of(field.Field.Type, isConverted ? json!.MemberOf(field) : field.Declared);
-            string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, type, value);
-            AddField((name, codec), (field.Name, field.Declared), (field.Field.Type, value), access, null, initial);
-            if (!isMachine && initial is null && codecs.Initializers.DerivationOf(field, type) is { } derivation)
+            if (unit.Project.IsLibrary(level))
             {
-                codecs.AddStatement($"{Code.Model}.Derive({codec}, {Code.Of(field.Name)}, {derivation});");
+                _reflection.RequireFields(level, codec);
+            }
+            else
+            {
+                _reflection.Complete(level, codec, fields.All(static it => it.Field.IsReadOnly), isMachine);
             }
         }
 
@@ -74,6 +77,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         }
 
         AddCases(type, codec, member);
+        unit.Site = outer;
         return codec;
     }
 
@@ -85,14 +89,44 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
     internal void AddField(
         (string Type, string Codec) owner,
         (string Name, ISymbol Symbol) field,
-        (ITypeSymbol Type, string Codec) value,
+        (string Type, string Codec) value,
         string access,
         string? changed,
         string? initial) => codecs.AddStatement(
-            $"{Code.Model}.AddField<{owner.Type}, {Code.Of(value.Type)}>({owner.Codec}, {Code.Of(field.Name)}, "
+            $"{Code.Model}.AddField<{owner.Type}, {value.Type}>({owner.Codec}, {Code.Of(field.Name)}, "
             + $"{Code.Of(Code.LabelOf(field.Symbol))}, {value.Codec}, static it => {access}, "
             + $"static (it, value) => {changed ?? $"{{ {access} = value; return it; }}"}, "
             + $"{(initial is null ? "null" : $"static () => {initial}")});");
+
+    /// <returns>Why the fields do not hold all of the type's data, or null.</returns>
+    internal string? FindObstacle(ITypeSymbol type)
+    {
+        if (type is not INamedTypeSymbol { TypeKind: not TypeKind.Delegate, IsRefLikeType: false } named
+            || type.IsIn("System") || type.IsIn("Microsoft") || type.Attribute("InlineArray") is not null
+            || !(unit.Project.Declares(type) || unit.Project.IsLibrary(type)))
+        {
+            return $"'{type}' is not a supported type. Use "
+                + $"{(type.IsIn("System.Text.Json") ? "a JsonElement" : "a record, a list, a set or a dictionary")}. "
+                + IfNoState;
+        }
+
+        INamedTypeSymbol[] levels = [.. StoredField.LevelsOf(named, unit.Project)];
+        if (levels.Last().BaseType is { SpecialType: SpecialType.None } hidden)
+        {
+            return $"'{type}' derives from '{hidden}', whose fields cannot be stored. Hold that in a field instead.";
+        }
+
+        if (levels.FirstOrDefault(static it => it.ContainingAssembly.Attribute("ReferenceAssembly") is not null)
+            is { } stripped)
+        {
+            return $"the compiler has only a reference assembly for '{stripped}', without its private fields. If it is "
+                + $"from a project, set CompileUsingReferenceAssemblies to false. {IfForeign}";
+        }
+
+        return named.ContainingType is { IsGenericType: true } ? $"'{type}' is nested in a generic type. Move it out."
+            : MethodModel.In(named).Any() ? $"'{type}' is a state machine. Pass it to the methods that need it."
+            : levels.Select(Layouts.FindObstacle).FirstOrDefault(static it => it is not null);
+    }
 
     private static bool Inherits(ITypeSymbol type, ITypeSymbol parent) =>
         type.SelfAndBases().Skip(1).Concat(type.AllInterfaces).Contains(parent, Symbols.Comparer);
@@ -107,28 +141,41 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             select attribute.ConstructorArguments[1].Value as string).FirstOrDefault()
         ?? derived.Name;
 
-    private string? FindObstacle(ITypeSymbol type)
+    private void AddField(
+        (INamedTypeSymbol Type, string Codec) owner,
+        StoredField field,
+        LibraryCode library,
+        JsonFormat? json,
+        bool isMachine)
     {
-        if (type is not INamedTypeSymbol { TypeKind: not TypeKind.Delegate, IsRefLikeType: false } named
-            || type.IsIn("System") || type.IsIn("Microsoft") || type.Attribute("InlineArray") is not null)
+        (string Type, string Codec) named = (Code.Of(owner.Type), owner.Codec);
+        if (_reflection.IsHidden(field))
         {
-            return $"'{type}' is not a supported type. Use a record, a list, a set or a dictionary. {IfNoState}";
+            _reflection.AddField(named, field, isStandIn: false);
+            return;
         }
 
-        if (!unit.Project.Declares(type))
+        string access = $"{Accessor(field.Field)}({(owner.Type.IsValueType ? "ref " : "")}it)";
+        if (!isMachine && field.IsExtensionData)
         {
-            return $"the compiler hides the fields of '{type}', which is in another project. Make it partial there, "
-                + $"and mark it with [Replicated]. {IfNoState}";
+            string empty = field.Field.NullableAnnotation == NullableAnnotation.Annotated ? "" : " ?? new()";
+            codecs.AddStatement($"{Code.Model}.AddExtensionData<{named.Type}>({named.Codec}, static it => {access}, "
+                + $"static (it, value) => {{ {access} = value{empty}; return it; }});");
+            return;
         }
 
-        if (named.SelfAndBases().FirstOrDefault(it => it.SpecialType == 0 && !unit.Project.Declares(it)) is { } hidden)
+        bool isConverted = JsonFormat.ConverterOf(json?.MemberOf(field)) is not null
+            && field.Type.WithoutNullable()!.TypeKind == TypeKind.Enum;
+        string value = codecs.Of(field.Type, isConverted ? json!.MemberOf(field) : field.Declared);
+        string? initial = isMachine || value is "null" ? null
+            : unit.Project.Declares(field.Field) ? codecs.Initializers.InitialOf(field, owner.Type, value)
+            : library.InitialOf(field);
+        AddField(named, (field.Name, field.Declared), (Code.Of(field.Type), value), access, null, initial);
+        if (!isMachine && initial is null && unit.Project.Declares(field.Field)
+            && codecs.Initializers.DerivationOf(field, owner.Type) is { } derivation)
         {
-            return $"'{type}' derives from '{hidden}', whose fields the compiler hides. Hold that in a field instead.";
+            codecs.AddStatement($"{Code.Model}.Derive({owner.Codec}, {Code.Of(field.Name)}, {derivation});");
         }
-
-        return named.ContainingType is { IsGenericType: true } ? $"'{type}' is nested in a generic type. Move it out."
-            : MethodModel.In(named).Any() ? $"'{type}' is a state machine. Pass it to the methods that need it."
-            : null;
     }
 
     private string Creation(INamedTypeSymbol type, StoredField[] fields)
@@ -137,7 +184,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         string create = type.IsAbstract ? "null"
             : type.IsValueType ? "static () => default"
             : $"static () => ({name}){Code.CompilerServices}.RuntimeHelpers.GetUninitializedObject(typeof({name}))";
-        ISymbol[] members = [.. type.SelfAndBases().Where(unit.Project.Declares).SelectMany(it => it.GetMembers())];
+        ISymbol[] members = [.. StoredField.LevelsOf(type, unit.Project).SelectMany(it => it.GetMembers())];
         bool isValue = fields.All(static it => it.Field.IsReadOnly)
             && members.Any(static it => it is { Name: "Equals", IsOverride: true });
         return $"{Code.Model}.Object<{name}>({create}, hasIdentity: {Code.Of(type.IsReferenceType && !isValue)})";
@@ -167,7 +214,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         codecs.AddStatement($"{Code.Model}.AllowRepeats({codec});");
     }
 
-    private void Check(INamedTypeSymbol type, StoredField[] all, bool isMachine)
+    private void Check(INamedTypeSymbol type, StoredField[] all, LibraryCode library, bool isMachine)
     {
         StoredField[] stored = [.. all.Where(static it => it.IsStored)];
         unit.RequireDistinct(stored.Select(static it => (it.Name, it.Declared)));
@@ -180,14 +227,23 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
                 "can have an empty stored name only as the one field of a replicated class or a struct.");
             _ = unit.Require(
                 isMachine || field.IsStored
-                    || (field.Parameter is null && codecs.Initializers.SourcesOf(field).Length == 0),
+                    || (field.Parameter is null && codecs.Initializers.SourcesOf(field).Length == 0
+                        && !library.IsSetByConstructor(field)),
                 field.Declared,
                 "is not stored, and no constructor runs when its object is read. Fill it on first use instead.");
         }
     }
 
-    private void CheckLosses(INamedTypeSymbol type, StoredField[] fields, bool isMachine)
+    private void CheckLosses(INamedTypeSymbol type, StoredField[] fields, LibraryCode library, bool isMachine)
     {
+        foreach (StoredField field in fields.Where(it => !unit.Project.Declares(it.Field)))
+        {
+            if (library.FindObstacle(field) is { } obstacle)
+            {
+                _ = unit.CannotStore(field.Declared, $"{obstacle} {IfNoState} {IfForeign}");
+            }
+        }
+
         foreach (ISymbol handlers in type.SelfAndBases().SelectMany(static it => it.GetMembers())
             .Where(it => it is IEventSymbol { IsStatic: false, IsAbstract: false } && !isMachine))
         {
@@ -227,7 +283,8 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
     private void AddCases(INamedTypeSymbol type, string codec, ISymbol member)
     {
         List<(string, ISymbol)> cases = [];
-        foreach (INamedTypeSymbol declared in type.IsSealed ? [] : unit.Project.Types.Where(it => !it.IsAbstract))
+        foreach (INamedTypeSymbol declared in type.IsSealed ? [] :
+            unit.Project.TypesNear(type).Where(static it => !it.IsAbstract))
         {
             INamedTypeSymbol derived = declared.Arity > 0 && declared.Arity == type.Arity
                 ? declared.Construct(type.TypeArguments, type.TypeArgumentNullableAnnotations)
@@ -266,7 +323,8 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             (string name, string? changed) = type.IsTupleType ? ($"Item{at + 1}", null)
                 : at == 0 ? ("Key", "new(value, it.Value)")
                 : ("Value", "new(it.Key, value)");
-            AddField((Code.Of(type), codec), (name, member), (parts[at], values[at]), $"it.{name}", changed, null);
+            AddField(
+                (Code.Of(type), codec), (name, member), (Code.Of(parts[at]), values[at]), $"it.{name}", changed, null);
         }
 
         return codec;

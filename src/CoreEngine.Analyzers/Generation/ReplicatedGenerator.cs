@@ -1,5 +1,7 @@
 using System.Linq;
+using System.Runtime.CompilerServices;
 using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace CoreEngine.Analyzers.Generation;
@@ -8,15 +10,23 @@ namespace CoreEngine.Analyzers.Generation;
 [Generator(LanguageNames.CSharp)]
 public sealed class ReplicatedGenerator : IIncrementalGenerator
 {
+    private static readonly ConditionalWeakTable<Compilation, Compilation> Widened = new();
+
     /// <inheritdoc/>
     public void Initialize(IncrementalGeneratorInitializationContext context)
     {
         var results = context.SyntaxProvider.ForAttributeWithMetadataName(
             "CoreEngine.ReplicatedAttribute",
             static (node, _) => node is TypeDeclarationSyntax,
-            static (found, _) =>
+            static (found, token) =>
             {
-                var unit = new Unit((INamedTypeSymbol)found.TargetSymbol, found.SemanticModel.Compilation);
+                // By default, the compiler does not load the private fields of other assemblies.
+                Compilation all = Widened.GetValue(
+                    found.SemanticModel.Compilation,
+                    static it => it.WithOptions(it.Options.WithMetadataImportOptions(MetadataImportOptions.All)));
+                var declaration = (TypeDeclarationSyntax)found.TargetNode;
+                var unit = new Unit(
+                    all.GetSemanticModel(declaration.SyntaxTree).GetDeclaredSymbol(declaration, token)!, all);
                 string source = new ClassWriter(unit).Write();
                 return (Name: unit.Type.FullName(), Source: source, Errors: unit.Errors.Distinct().ToArray());
             });

@@ -3,7 +3,7 @@ using Microsoft.CodeAnalysis;
 
 namespace CoreEngine.Analyzers.Generation;
 
-/// <summary>The types for which System.Text.Json has a converter that loses nothing.</summary>
+/// <summary>The framework's types that are stored as one JSON value, which loses nothing.</summary>
 internal static class Scalars
 {
     private static readonly HashSet<string> Keys =
@@ -15,9 +15,18 @@ internal static class Scalars
 
     internal static bool IsKey(ITypeSymbol type) => type.TypeKind == TypeKind.Enum || Keys.Contains(NameOf(type));
 
+    /// <summary>Whether <c>Serializers.For</c> has the type, so that it can be stored without generated code.</summary>
+    internal static bool IsBuiltIn(ITypeSymbol type) => CodecOf(type.WithoutNullable()!) is not null
+        && NameOf(type.WithoutNullable()!) is not ("Uri" or "Version" or "ReadOnlyMemoryByte");
+
     /// <returns>Null for any other type.</returns>
     internal static string? CodecOf(ITypeSymbol type)
     {
+        if (type.FullName() is "System.Text.Json.JsonElement" or "System.Numerics.BigInteger" or "System.Net.IPAddress")
+        {
+            return $"global::CoreEngine.Serializers.For<{Code.Of(type)}>()";
+        }
+
         string name = NameOf(type);
         string? factory = name is "Double" or "Single" or "Half" ? "Float"
             : name is "ByteArray" or "ReadOnlyMemoryByte" || Keys.Contains(name) ? "Scalar"

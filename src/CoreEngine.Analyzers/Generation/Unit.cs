@@ -10,7 +10,7 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
     internal const string IfMoved =
         "If this replicated class already ran with 0.6.0, set FollowsJsonAttributes = false instead.";
 
-    private static readonly DiagnosticDescriptor NotStorable =
+    internal static readonly DiagnosticDescriptor NotStorable =
         Error("CE1020", "A type cannot be stored whole", "'{0}' cannot be stored, because {1}");
 
     private static readonly DiagnosticDescriptor Malformed =
@@ -21,6 +21,10 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
     internal Project Project { get; } = new(compilation, options: null);
 
     internal List<Diagnostic> Errors { get; } = [];
+
+    /// <summary>The project's member whose type is being written. It gets the first error in a library's type.
+    /// </summary>
+    internal ISymbol Site { get; set; } = type;
 
     internal bool KeepsJsonFormat { get; } = type.Attribute("Replicated").Argument("KeepsJsonFormat").Value is true;
 
@@ -85,9 +89,13 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
             ? $"{Code.Of(type)}.@{name}"
             : "null";
 
-    private void Report(DiagnosticDescriptor rule, ISymbol symbol, string text) => Errors.Add(Diagnostic.Create(
-        rule,
-        symbol.Locations.Concat(type.Locations).First(it => it.IsInSource && Project.Trees.Contains(it.SourceTree)),
-        Code.LabelOf(symbol),
-        text));
+    private void Report(DiagnosticDescriptor rule, ISymbol symbol, string text)
+    {
+        Location at = symbol.Locations.Concat(Site.Locations).Concat(type.Locations)
+            .First(it => it.IsInSource && Project.Trees.Contains(it.SourceTree));
+        if (Project.Declares(symbol) || !Errors.Exists(it => it.Location == at))
+        {
+            Errors.Add(Diagnostic.Create(rule, at, Code.LabelOf(symbol), text));
+        }
+    }
 }

@@ -6,7 +6,7 @@ namespace CoreEngine;
 /// <see cref="CommandAttribute"/> or <see cref="QueryAttribute"/> gets a typed call on <see cref="IGroup{TMachine}"/>.
 /// </summary>
 /// <remarks>A partial type without such methods gets a static <c>Serializer</c>, for a store's values. The replicated
-/// classes of other projects can then store it too.</remarks>
+/// classes of other projects then store it with the same code.</remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, Inherited = false)]
 public sealed class ReplicatedAttribute : Attribute
 {

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Numerics;
 using System.Text.Json;
@@ -79,6 +80,33 @@ public sealed partial class ReplicatedModel
     {
         FieldCodec<T> field = ((ObjectCodec<T>)owner).Fields.Find(it => it.Name == name)!;
         (field.IsDerived, field.Derivation) = (true, compute);
+    }
+
+    /// <summary>Adds the fields that other source generators have given a partial type or one of its base classes.
+    /// </summary>
+    /// <param name="owner">A result of <see cref="Object"/>.</param>
+    /// <param name="level">The partial type.</param>
+    /// <param name="parent">Its base class as the generator saw it, or null in a replicated class.</param>
+    /// <param name="known">The fields that the generator has handled.</param>
+    /// <param name="isReadOnly">Whether all the stored fields that it saw are read-only.</param>
+    /// <exception cref="InvalidOperationException">The type cannot be stored whole.</exception>
+    public static void AddGeneratedFields<T>(
+        ISerializer<T> owner,
+        [DynamicallyAccessedMembers(ReflectedFields.Kept)] Type level,
+        Type? parent,
+        string[] known,
+        bool isReadOnly) => ReflectedFields.Add((ObjectCodec<T>)owner, level, parent, known, isReadOnly);
+
+    /// <summary>Checks that a library's type has the base class and the fields that it had in the build.</summary>
+    /// <exception cref="InvalidOperationException">Another version of the library is loaded.</exception>
+    public static void RequireFields<T>(
+        ISerializer<T> owner,
+        [DynamicallyAccessedMembers(ReflectedFields.Kept)] Type level,
+        Type parent,
+        (string, Type?)[] fields)
+    {
+        ReflectedFields.Require(level, parent, fields);
+        ((ObjectCodec<T>)owner).Fields.ForEach(static it => it.IsDerived = true);
     }
 
     /// <summary>Adds a property that is written in commands, and skipped when it is read.</summary>

@@ -10,8 +10,12 @@ namespace CoreEngine.Typed.Codecs;
 /// </summary>
 /// <remarks>The source generator composes these. So the rules of the format are here, and not in its templates.
 /// </remarks>
-internal abstract class Codec<T> : ISerializer<T>
+internal abstract class Codec<T> : ISerializer<T>, IBoxable
 {
+    Type IBoxable.Type => typeof(T);
+
+    Codec<object?> IBoxable.Box() => new BoxedCodec<T>(this);
+
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
         if (JsonSink.Write(writer, this, value, JsonUse.Value) is { } loss)

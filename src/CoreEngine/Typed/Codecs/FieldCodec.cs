@@ -23,7 +23,8 @@ internal abstract class FieldCodec<TOwner>(string name)
     /// <summary>For a computed property, a bit for each field that it reads. Null for a field.</summary>
     internal UInt128? Sources { get; set; }
 
-    /// <summary>Its first value depends on a constructor's parameter that is not its own.</summary>
+    /// <summary>Its first value depends on a constructor's parameter that is not its own, or on code that the
+    /// generator has not seen.</summary>
     internal bool IsDerived { get; set; }
 
     /// <summary>Computes that value, given the other fields by name. Null if they do not determine it.</summary>

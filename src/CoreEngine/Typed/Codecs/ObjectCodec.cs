@@ -27,6 +27,11 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     /// <summary>The last of a repeated member counts, as it did for a JSON context.</summary>
     internal bool AllowsRepeats { get; set; }
 
+    internal bool HasIdentity { get; set; } = hasIdentity;
+
+    /// <summary>Set only for a type with fields from another source generator.</summary>
+    internal bool HasWritableField { get; set; }
+
     private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
 
     internal override void Write(JsonSink sink, T value)
@@ -58,7 +63,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             return;
         }
 
-        if (!sink.TryEnter(hasIdentity ? value : null))
+        if (!sink.TryEnter(HasIdentity ? value : null))
         {
             return;
         }
@@ -159,7 +164,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     }
 
     /// <summary>A struct is a copy, so its own fields need not be read-only.</summary>
-    internal override bool IsImmutable(HashSet<object> seen) => !seen.Add(this) || (!hasIdentity && Extension is null
+    internal override bool IsImmutable(HashSet<object> seen) => !seen.Add(this) || (!HasIdentity && Extension is null
         && Fields.TrueForAll(it => it.IsImmutable(seen)) && Cases.TrueForAll(it => it.IsImmutable(seen)));
 
     internal override bool IsNull(T value) => Unwrapped?.IsNull(value) ?? value is null;

@@ -36,7 +36,8 @@ internal static class Scalars
         .. Of(Int64Converter), .. Of(UInt64Converter), .. Of(Int128Converter), .. Of(UInt128Converter),
         .. Float(HalfConverter), .. Float(SingleConverter), .. Float(DoubleConverter), .. Of(DecimalConverter),
         .. Of(GuidConverter), .. Of(DateTimeConverter), .. Of(DateTimeOffsetConverter), .. Of(DateOnlyConverter),
-        .. Of(TimeOnlyConverter), .. Of(TimeSpanConverter),
+        .. Of(TimeOnlyConverter), .. Of(TimeSpanConverter), .. WithNullable(new JsonElementCodec()),
+        .. WithNullable(TextCodecs.BigIntegers), TextCodecs.Addresses,
     ];
 
     private static object[] Of<T>(JsonConverter<T> converter)

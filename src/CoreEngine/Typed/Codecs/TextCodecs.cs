@@ -1,0 +1,105 @@
+using System;
+using System.Collections.Generic;
+using System.Globalization;
+using System.Net;
+using System.Numerics;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using System.Text.Unicode;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>A framework type that is stored as its own text.</summary>
+internal sealed class TextCodec<T>(Func<T, string> format, Func<string, T> parse) : Codec<T>
+{
+    internal override void Write(JsonSink sink, T value) =>
+        sink.Writer.WriteStringValue(value is null ? null : format(value));
+
+    internal override T Read(ref Utf8JsonReader reader, JsonUse use)
+    {
+        if (reader.TokenType == JsonTokenType.Null && !typeof(T).IsValueType)
+        {
+            return default!;
+        }
+
+        // Another spelling may depend on the machine, as the interface's name in fe80::1%eth0 does.
+        Expect(reader, JsonTokenType.String);
+        string text = reader.GetString()!;
+        T value = parse(text);
+        return format(value) == text
+            ? value
+            : throw new JsonException($"{JsonText.Quote(text)} is not the usual text of a {typeof(T).Name}.");
+    }
+
+    internal override T Copy(T value, int depth) =>
+        typeof(T).IsValueType || value is null ? value : parse(format(value));
+
+    internal override bool IsImmutable(HashSet<object> seen) => typeof(T).IsValueType;
+
+    internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
+        shapes.Get(this, typeof(T).Name, allowsNull, static _ => { });
+}
+
+internal static class TextCodecs
+{
+    internal static TextCodec<BigInteger> BigIntegers { get; } = new(
+        static it => it.ToString(CultureInfo.InvariantCulture),
+        static it => BigInteger.Parse(it, CultureInfo.InvariantCulture));
+
+    internal static TextCodec<IPAddress> Addresses { get; } = new(static it => it.ToString(), IPAddress.Parse);
+}
+
+/// <summary>Stores a JsonElement as a string that holds its text, which is empty for the default value.</summary>
+/// <remarks>As nested JSON, it would be sorted, hashed without its order, and searched for discriminators.</remarks>
+internal sealed class JsonElementCodec : Codec<JsonElement>
+{
+    private static JsonDocumentOptions Lenient =>
+        JsonTree.Deep with { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
+
+    internal override void Write(JsonSink sink, JsonElement value)
+    {
+        ReadOnlySpan<byte> text = [];
+        try
+        {
+            text = value.ValueKind == JsonValueKind.Undefined ? [] : JsonMarshal.GetRawUtf8Value(value);
+            if (text.Length > Lenient.MaxDepth && text.Count((byte)'[') + text.Count((byte)'{') > Lenient.MaxDepth)
+            {
+                _ = JsonElement.Parse(text, Lenient);
+            }
+        }
+        catch (ObjectDisposedException)
+        {
+            sink.Lose("belongs to a JsonDocument that has been disposed. Keep a result of Clone().");
+        }
+        catch (JsonException)
+        {
+            sink.Lose($"has JSON with more than {Lenient.MaxDepth} levels.");
+        }
+
+        if (!Utf8.IsValid(text))
+        {
+            sink.Lose("has JSON that is not valid UTF-8.");
+        }
+
+        sink.Writer.WriteStringValue(text);
+    }
+
+    internal override JsonElement Read(ref Utf8JsonReader reader, JsonUse use)
+    {
+        Expect(reader, JsonTokenType.String);
+        try
+        {
+            return reader.GetString() is { Length: > 0 } text ? JsonElement.Parse(text, Lenient) : default;
+        }
+        catch (JsonException error)
+        {
+            throw new JsonException($"The string does not hold JSON: {error.Message}", error);
+        }
+    }
+
+    internal override JsonElement Copy(JsonElement value, int depth) =>
+        value.ValueKind == JsonValueKind.Undefined ? value : value.Clone();
+
+    internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
+        shapes.Get(this, nameof(JsonElement), allowsNull, static _ => { });
+}

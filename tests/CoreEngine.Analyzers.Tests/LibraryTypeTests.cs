@@ -1,0 +1,147 @@
+// Goal: a library's type is stored as it would be in the project, or the build fails. Method: compile a library and an
+// application, and run the generated serializer.
+using System;
+using System.IO;
+using System.Text.Json;
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine.Analyzers.Tests;
+
+public sealed class LibraryTypeTests
+{
+    private const string Domain = """
+        public abstract class Entity<TId>(TId id) { public TId Id => id; private protected int _version = 3; }
+        public sealed class Account(int id, string owner) : Entity<int>(id)
+        {
+            private readonly List<Payment> _payments = [new Card("visa", 5), new Cash(7)];
+            [System.Text.Json.Serialization.JsonPropertyName("holder")]
+            public string Owner { get; private set; } = owner;
+            public Page<Money> Limits { get; init; } = new([new(9)]);
+            public List<string> Tags => field ??= [];
+            internal Day Opened = new(20);
+        }
+        public abstract record Payment(long Cents);
+        public sealed record Card(string Brand, long Cents) : Payment(Cents);
+        public sealed record Cash(long Cents) : Payment(Cents);
+        public sealed record Page<T>(T[] Items);
+        public readonly struct Money(long cents) { private readonly long _cents = cents; }
+        public readonly struct Day(int number) { private readonly Packed _packed = new(number); }
+        internal readonly struct Packed(int bits) { private readonly int _bits = bits; }
+        """;
+
+    [Fact]
+    public void Moving_types_to_a_library_changes_no_byte()
+    {
+        string root = Root("Account", """new(1, "ann")""");
+        using Release inside = new("", root + Domain), outside = new(Domain, root);
+
+        Assert.Equal(
+            """
+            {"It":{"Payments":[{"$type":"Card","Brand":"visa","Cents":5},{"$type":"Cash","Cents":7}],"holder":"ann",
+            "Limits":{"Items":[{"Cents":9}]},"Tags":null,"Opened":{"Packed":{"Bits":20}},"Id":1,"Version":3}}
+            """.ReplaceLineEndings(""),
+            outside.WriteSample());
+        Assert.Equal(inside.WriteSample(), outside.WriteSample());
+    }
+
+    [Theory]
+    [InlineData("public record A(int Old, int New = 5);", "5")]
+    [InlineData("public record A(int Old, string? New = null);", "null")]
+    [InlineData("public record A(int Old) { public long New { get; init; } = -500; }", "-500")]
+    [InlineData("public record A(int Old) { public bool New { get; init; } = true; }", "true")]
+    [InlineData("public record A(int Old) { public int New { get; init; } }", "0")]
+    [InlineData("public record A(int Old) { private readonly List<int> _new = []; }", "[]")]
+    [InlineData("public class A { public int Old; string _new = \"x\"; public A() { } A(int a) { } }", "\"x\"")]
+    [InlineData("[CoreEngine.Replicated] public partial record A(int Old) { public decimal New = 1.5m; }", "1.5")]
+    [InlineData("public record A(int Old, int New);", null)]
+    [InlineData("public record A(int Old = 1) { public int New { get; init; } = Old; }", null)]
+    [InlineData("public record A(int Old, int New = 5) { public int New { get; } = New * 2; }", null)]
+    [InlineData("public record A(int Old) { public int New { get; } = Old > 0 ? 1 : 2; }", null)]
+    [InlineData("public class A { public int Old, New; public A() => Fill(); void Fill() => New = 4; }", null)]
+    [InlineData("public class A { public int Old, New; public A() { } public A(int a) => New = 4; }", null)]
+    [InlineData("public struct A { public int Old; int _new; public static A Of() => new() { _new = 4 }; }", null)]
+    public void A_new_member_has_its_initial_value_or_is_required(string library, string? expected)
+    {
+        using Release release = new(library, Root("A", "default!"));
+        string Read() => release.Rewrite("""{"It":{"Old":1}}""");
+
+        if (expected is null)
+        {
+            Assert.Matches(@"A\.(N|_n)ew is missing", Assert.Throws<JsonException>(Read).Message);
+        }
+        else
+        {
+            Assert.Equal($$$"""{"It":{"Old":1,"New":{{{expected}}}}}""", Read());
+        }
+    }
+
+    [Fact]
+    public async Task A_new_private_field_is_not_taken_from_the_initial_state()
+    {
+        const string Shop = "[Replicated] partial class Shop { A _a = new(1); [Command] public void Add() { } }";
+        using Release old = new("public struct A(int n) { int _days = n; }", Shop);
+        using Release next = new("public struct A(int n) { int _days = n, _hours = n * 24; }", Shop);
+
+        Assert.Matches(
+            "A._hours", (await Assert.ThrowsAsync<InvalidDataException>(() => next.RestoreFromAsync(old))).Message);
+    }
+
+    [Fact]
+    public void A_cached_hash_code_is_left_out()
+    {
+        using Release release = new(
+            "public class A { string _name = \"a\"; int? _hash; public void Rename() => (_name, _hash) = (\"b\", null);"
+            + "public override int GetHashCode() => _hash ??= _name.GetHashCode(); }",
+            Root("A", "new()"));
+
+        Assert.Equal("""{"It":{"Name":"a"}}""", release.WriteSample());
+    }
+
+    [Theory]
+    [InlineData("public class A { int _secret; }", "reference assembly", true)]
+    [InlineData("public unsafe struct A { fixed byte _bytes[4]; }", "A._bytes")]
+    [InlineData("public unsafe struct A { byte* _first; }", "A._first")]
+    [InlineData("[System.Runtime.CompilerServices.InlineArray(4)] public struct A { int _first; }", "not a supported")]
+    [InlineData("using System.Runtime.InteropServices; [StructLayout((short)0, Size = 9)] public struct A;", "size")]
+    [InlineData("public class A { B _b = new(); } class B { }", "Make it public")]
+    [InlineData("public abstract class A { class B : A { } }", "Make it public")]
+    [InlineData("public class A { object? _a, _b; Action? _c; }", "A._a")]
+    [InlineData("public class A { string? _text; public string Text => _text ??= \"a\"; }", "a getter fills it")]
+    [InlineData("public class A(string s) { readonly int _hash = s.GetHashCode(); }", "hash code")]
+    [InlineData("public class A { [CoreEngine.NotStored] int _limit = 5; }", "first use")]
+    public async Task What_cannot_be_stored_whole_is_one_error(string library, string error, bool isReference = false)
+    {
+        using Release release = new(library, Root("A", "default!"), isReference: isReference);
+
+        Assert.Contains(error, Assert.Single(await release.ErrorsAsync()), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_private_field_does_not_take_over_from_a_JSON_context()
+    {
+        using Release release = new(
+            "public class A { readonly List<int> _items = []; public IReadOnlyList<int> Lines => _items; }",
+            "[Replicated(KeepsJsonFormat = true)] partial record Root(A It);");
+
+        Assert.Matches("A._items.*did not read", Assert.Single(await release.ErrorsAsync()));
+    }
+
+    [Theory]
+    [InlineData("public class A { int _count, _added; }", "A._added")]
+    [InlineData("public class A { long _count; }", "A._count")]
+    [InlineData("public class A { }", "A._count")]
+    [InlineData("public class A : B { int _count; } public class B { int _more; }", "base class B")]
+    public void A_library_that_was_replaced_without_a_build_is_refused(string library, string error)
+    {
+        using Release release = new(
+            "public class A { int _count; }", "[Replicated] partial class Shop { [Command] public void Add(A a) { } }");
+        release.ReplaceLibrary(library);
+
+        Assert.Contains(
+            error, Assert.ThrowsAny<Exception>(release.NewShop).GetBaseException().Message, StringComparison.Ordinal);
+    }
+
+    internal static string Root(string type, string sample) =>
+        $"[Replicated] partial record Root({type} It) {{ public static Root Sample => new(It: {sample}); }}";
+}

@@ -94,7 +94,7 @@ public static class TypedStore
     private static ReadOnlySpan<byte> Write<T>(T value, ISerializer<T> serializer)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        serializer.Serialize(value, bytes);
+        Typed.Codecs.LocalTimeConverter.SerializeAsCaller(serializer, value, bytes);
         return bytes.WrittenSpan;
     }
 }

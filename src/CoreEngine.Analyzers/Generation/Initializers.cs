@@ -42,12 +42,12 @@ internal sealed class Initializers(Unit unit)
     }
 
     /// <summary>For a field without an initial value: the last argument of <c>ReplicatedModel.Derive</c>, or null if
-    /// no constructor computes the field from a parameter.</summary>
+    /// no constructor computes the field from a parameter or another member.</summary>
     internal string? DerivationOf(StoredField field, INamedTypeSymbol owner)
     {
         if (Trace(field, owner) is not var (source, parameter) || (parameter is not null
             ? IsOwn(field, parameter)
-            : !source.DescendantsAndSelf().Any(static it => it is IParameterReferenceOperation)))
+            : !source.DescendantsAndSelf().Any(DependsOnObject)))
         {
             return null;
         }
@@ -158,6 +158,10 @@ internal sealed class Initializers(Unit unit)
 
         return _constructions[owner] = [.. steps];
     }
+
+    private static bool DependsOnObject(IOperation step) =>
+        step is IParameterReferenceOperation { Parameter.ContainingSymbol.Name: ".ctor" }
+            or IInstanceReferenceOperation { ReferenceKind: InstanceReferenceKind.ContainingTypeInstance };
 
     private static bool IsTarget(IOperation tuple) => tuple.Parent is ITupleOperation outer
         ? IsTarget(outer)

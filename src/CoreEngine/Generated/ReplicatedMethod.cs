@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.ComponentModel;
+using System.Linq;
 using System.Text;
 using System.Text.Json;
 using System.Threading.Tasks;
@@ -24,6 +25,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     private readonly CodecFormat<TResult> _replies;
     private readonly FunctionFormat<byte[]> _replyJson;
     private readonly Func<object, TArguments, CommandContext, TResult> _run;
+    private bool? _takesDateTime;
 
     /// <summary>For generated code. The serializers must come from <see cref="ReplicatedModel"/>.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -96,11 +98,11 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
 
     ValueTask<CommandResult<byte[]>> INamedMethod.ProposeAsync(
         Group group, ReadOnlySpan<byte> arguments, IdempotencyKey key) =>
-        ReplicatedModel.Of(group)!.ProposeAsync(group, Bind(BareArguments.Deserialize(arguments)), _replyJson, key);
+        ReplicatedModel.Of(group)!.ProposeAsync(group, Bind(ReadCall(arguments)), _replyJson, key);
 
     Func<IStateMachine, byte[]> INamedMethod.BindQuery(ReadOnlySpan<byte> arguments)
     {
-        TArguments values = BareArguments.Deserialize(arguments);
+        TArguments values = ReadCall(arguments);
         return machine => BytesOf(_run(machine, values, default));
     }
 
@@ -122,6 +124,16 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         var json = new ArrayBufferWriter<byte>();
         _replies.WriteReply(result, json, sorts: false);
         return json.WrittenSpan.ToArray();
+    }
+
+    /// <summary>The codec drops a DateTime's offset, because older logs have local times with one.</summary>
+    private TArguments ReadCall(ReadOnlySpan<byte> json)
+    {
+        TArguments arguments = BareArguments.Deserialize(json);
+        _takesDateTime ??= BareArguments.Structure.Reachable().Keys.Any(static it => it.Kind is "DateTime");
+        return _takesDateTime.Value && KindCheck.InCall(json, BareArguments.Structure) is { } loss
+            ? throw new JsonException($"{loss}.")
+            : arguments;
     }
 
     private sealed class Reused(ReplicatedMethod<TArguments, TResult> method) : Invocation

@@ -64,6 +64,8 @@ public sealed partial class ChangedKindTests
     [InlineData("Guid", "String", "\"0f8fad5b-d9cb-469f-a165-70867728950e\"", true)]
     [InlineData("String", "Byte[]", "\"abcd\"", false)]
     [InlineData("Byte[]", "String", "\"abcd\"", false)]
+    [InlineData("String", "IPAddress", "\"10.0.0.1\"", true)]
+    [InlineData("JsonElement", "String", "\"5\"", false)]
     [InlineData("String", "enum", "\"5\"", false)]
     [InlineData("String", "DateTime", "\"2030-01-31T00:00:00\\u002B02:00\"", false)]
     [InlineData("DateOnly", "DateTime", "\"2030-01-31\"", true)]
@@ -200,6 +202,16 @@ public sealed partial class ChangedKindTests
         _ = Assert.Throws<CommandRefusedException>(() => Write(writer, new((1L << 53) + 1, Status.Active, 1)));
     }
 
+    [Fact]
+    public void A_client_cannot_send_an_offset_that_would_be_dropped()
+    {
+        Generated.INamedMethod method = Year;
+        _ = method.BindQuery("""{"At":"2030-01-01T00:00:00Z"}"""u8);
+        _ = method.BindQuery("""{"At":"2030-01-01T00:00:00"}"""u8);
+        var error = Assert.Throws<JsonException>(() => method.BindQuery("""{"At":"2030-01-01T00:00:00+02:00"}"""u8));
+        Assert.StartsWith("$.At", error.Message, StringComparison.Ordinal);
+    }
+
     private static byte[] Write<T>(ISerializer<T> serializer, T value)
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -330,6 +342,9 @@ public sealed partial class ChangedKindTests
     [Replicated]
     internal sealed partial class Calls
     {
+        [Query]
+        public int Year(DateTime at) => at.Year;
+
         [Command]
         public int Send(long amount, Status status = default, int count = 1) => count;
 

@@ -83,6 +83,14 @@ public sealed partial class FormerStateTests
     public Task A_state_that_is_no_object_names_the_empty_stored_name() =>
         AssertRefusedAsync(new NamedNotes(), Snapshot("5", []), "at $: ", "[StoredAs(\"\")]");
 
+    [SimulatedFact]
+    public async Task A_property_that_is_now_computed_is_not_dropped_with_its_data()
+    {
+        await AssertRefusedAsync(new Priced(), Snapshot("""{"Price":{"Euros":5}}""", []), "Euros", "[StoredAs]");
+        Assert.Equal(700, (await RestoreAsync(new Priced(), Snapshot("""{"Price":{"Cents":700,"Euros":7}}""", [])))
+            .Price.Cents);
+    }
+
     private static byte[] Snapshot(string json, byte[] shape) =>
     [
         .. "TSM2"u8, .. BitConverter.GetBytes(json.Length), .. new byte[12], .. BitConverter.GetBytes(shape.Length),
@@ -112,6 +120,17 @@ public sealed partial class FormerStateTests
     }
 
     internal sealed record User(string Name, int Rank = 0);
+
+    internal sealed record Price(long Cents)
+    {
+        public long Euros => Cents / 100;
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class Priced : ReplicatedClass
+    {
+        internal Price Price { get; } = new(100);
+    }
 
     internal sealed record Person
     {

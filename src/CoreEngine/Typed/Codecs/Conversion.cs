@@ -43,6 +43,7 @@ internal static class Conversion
 
         return target.Kind switch
         {
+            _ when source.Kind is nameof(JsonElement) => false,
             Shape.Choice => target.Cases.ContainsKey(JsonElement.Parse(token).ToString()),
 
             // A local time is written with a zero offset, but is no instant.

@@ -12,28 +12,40 @@ internal sealed class KindCheck
 
     /// <summary>By path: the cause, and the hashes of the values.</summary>
     private readonly OrderedDictionary<string, (string Cause, HashSet<ulong> Values)> _found = [];
-    private readonly bool _isState;
+    private readonly Source _source;
 
-    private KindCheck(ReadOnlySpan<byte> json, Shape stored, Shape own, bool isState)
+    private KindCheck(ReadOnlySpan<byte> json, Shape stored, Shape own, Source source)
     {
-        _isState = isState;
+        _source = source;
         var root = new JsonCursor(json);
         Walk(ref root, stored, own);
     }
 
+    private enum Source
+    {
+        Snapshot,
+        Log,
+        Client,
+    }
+
+    /// <summary>For the arguments of a client, which may have written them without any shape.</summary>
+    /// <returns>The path and the cause, or null.</returns>
+    internal static string? InCall(ReadOnlySpan<byte> json, Shape own) =>
+        new KindCheck(json, own, own, Source.Client)._found.Values.FirstOrDefault().Cause;
+
     /// <returns>The path and the cause, or null.</returns>
     internal static string? InCommand(ReadOnlySpan<byte> json, Shape stored, Shape own) =>
-        new KindCheck(json, stored, own, isState: false)._found.Values.FirstOrDefault().Cause;
+        new KindCheck(json, stored, own, Source.Log)._found.Values.FirstOrDefault().Cause;
 
     /// <summary>A member in which the migrations have put a new value no longer has its stored kind. Any other still
     /// has it, because a migration may be about something else.</summary>
     /// <returns>The path and the cause, or null.</returns>
     internal static string? InState(ReadOnlySpan<byte> json, ReadOnlySpan<byte> migrated, Shape stored, Shape own)
     {
-        var before = new KindCheck(json, stored, own, isState: true)._found;
+        var before = new KindCheck(json, stored, own, Source.Snapshot)._found;
         var after = before.Count == 0 || json == migrated
             ? before
-            : new KindCheck(migrated, stored, own, isState: true)._found;
+            : new KindCheck(migrated, stored, own, Source.Snapshot)._found;
         return after.FirstOrDefault(it => before.TryGetValue(it.Key, out var old)
             && it.Value.Values.IsSubsetOf(old.Values)).Value.Cause;
     }
@@ -118,6 +130,10 @@ internal sealed class KindCheck
         {
             Add(token, "is null, and is no longer declared nullable");
         }
+        else if (_source == Source.Client && own.Kind is "DateTime" && LocalTimeConverter.HasOffset(token))
+        {
+            Add(token, "has an offset, which its type would drop. Send the time in UTC, or without an offset");
+        }
         else if (kind is not (JsonValueKind.Null or JsonValueKind.Object or JsonValueKind.Array)
             && own is { Kind: not Shape.Object, IsCollection: false } && !Conversion.IsExact(stored, own, token))
         {
@@ -133,7 +149,8 @@ internal sealed class KindCheck
         {
             Add(list, "has equal items, and is now a set");
         }
-        else if (_isState && wasUnordered && own.KeepsOrder && value.Take() is var set && !IsAscending(PartsOf(set)))
+        else if (_source == Source.Snapshot && wasUnordered && own.KeepsOrder && value.Take() is var set
+            && !IsAscending(PartsOf(set)))
         {
             Add(set, "was stored without an order, and now has one. Its items must be in ascending order");
         }

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -9,14 +10,39 @@ namespace CoreEngine.Typed.Codecs;
 /// <remarks>It is written with the same offset in every zone.</remarks>
 internal sealed class LocalTimeConverter : JsonConverter<DateTime>
 {
+    /// <summary>This thread writes a value outside any state machine.</summary>
+    [ThreadStatic]
+    private static bool _isCaller;
+
     private static JsonConverter<DateTime> Plain => JsonMetadataServices.DateTimeConverter;
+
+    /// <summary>Writes a store's value under the rule for commands. A state machine may use the same serializer.
+    /// </summary>
+    internal static void SerializeAsCaller<T>(ISerializer<T> serializer, T value, IBufferWriter<byte> writer)
+    {
+        _isCaller = true;
+        try
+        {
+            serializer.Serialize(value, writer);
+        }
+        finally
+        {
+            _isCaller = false;
+        }
+    }
+
+    /// <summary>Whether a time's JSON has an offset other than zero, which a DateTime would drop.</summary>
+    internal static bool HasOffset(ReadOnlySpan<byte> token) =>
+        new Utf8JsonReader(token) is var reader && reader.Read() && reader.TokenType == JsonTokenType.String
+        && reader.TryGetDateTime(out DateTime time) && time.Kind == DateTimeKind.Local
+        && reader.GetDateTimeOffset().Offset != TimeSpan.Zero;
 
     /// <summary>Refuses a local time in a command, unless its clock reading is also its instant.</summary>
     /// <remarks>Replicas write all other JSON, and must do so alike in every zone.</remarks>
     internal static void CheckZone<T>(JsonSink sink, T value)
     {
         if (typeof(T) == typeof(DateTime) && value is DateTime { Kind: DateTimeKind.Local }
-            && sink.Use == JsonUse.Command && !IsUtc(TimeZoneInfo.Local))
+            && (sink.Use == JsonUse.Command || _isCaller) && !IsUtc(TimeZoneInfo.Local))
         {
             sink.Lose("is a local time, which is another instant in another time zone. Call ToUniversalTime, or use "
                 + "a DateTimeOffset. For a clock reading, use DateTimeKind.Unspecified.");

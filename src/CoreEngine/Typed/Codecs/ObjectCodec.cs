@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text.Json;
 
 namespace CoreEngine.Typed.Codecs;
@@ -182,7 +183,8 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
         {
             shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
-            shape.Computed = [.. Computed.ConvertAll(static it => it.Name)];
+            Computed.ForEach(property => shape.Computed[property.Name] = [.. Fields.ConvertAll(static it => it.Name)
+                .Where((_, index) => (property.Sources.GetValueOrDefault() & (UInt128.One << index)) != 0)]);
             Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));
             Cases.ForEach(derived => shape.Cases[derived.Name] = derived.Describe(shapes));
             foreach (FieldCodec<T> property in shapes.Use == JsonUse.Command ? Computed : [])

@@ -52,8 +52,9 @@ internal sealed class Shape(string kind)
     /// <summary>For an enum: the names that it writes for the numbers that have several. This is not stored.</summary>
     internal string Preferred { get; set; } = "";
 
-    /// <summary>The computed properties that a JSON context wrote into a state. This is not stored.</summary>
-    internal string[] Computed { get; set; } = [];
+    /// <summary>The computed properties that a JSON context wrote into a state, and the fields that each reads. This
+    /// is not stored.</summary>
+    internal Dictionary<string, string[]> Computed { get; set; } = [];
 
     internal string Discriminator { get; set; } = "";
 

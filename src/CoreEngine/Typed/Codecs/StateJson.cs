@@ -151,6 +151,7 @@ internal static class StateJson
         {
             Dictionary<string, JsonElement>? missing = own.Kind == Shape.Map ? null : initial?.EnumerateObject()
                 .ToDictionary(static each => each.Name, static each => each.Value);
+            List<string[]>? computed = null;
             while (value.NextMember(out ReadOnlySpan<byte> written))
             {
                 string name = JsonCursor.Unescape(written);
@@ -164,9 +165,10 @@ internal static class StateJson
                     writer.WritePropertyName(name);
                     Write(ref value, own.ValueOf(member), stored.ValueOf(old), first, earlier);
                 }
-                else if (old is null && own.Computed.Contains(name))
+                else if (old is null && own.Computed.TryGetValue(name, out string[]? sources))
                 {
                     // The codec drops it, unless it is the only copy of a field.
+                    (computed ??= []).Add(sources);
                     writer.WritePropertyName(name);
                     writer.WriteRawValue(value.Take(), skipInputValidation: true);
                 }
@@ -179,7 +181,7 @@ internal static class StateJson
                 _ = _path.Pop();
             }
 
-            WriteMissing(missing ?? [], own);
+            WriteMissing(missing ?? [], own, computed);
         }
 
         /// <summary>A member of an object that the initial state has starts with its value there. Only the class's own
@@ -191,11 +193,14 @@ internal static class StateJson
             : _path.Count == 0 && old.Initial is { } text ? JsonElement.Parse(text, JsonTree.Deep)
             : null;
 
-        private void WriteMissing(Dictionary<string, JsonElement> missing, Shape own)
+        /// <param name="computed">The fields of each computed property that the JSON has. If all are missing, they
+        /// stay so, or the codec would take them for stored ones.</param>
+        private void WriteMissing(Dictionary<string, JsonElement> missing, Shape own, List<string[]>? computed)
         {
+            string[] unstored = [.. computed?.Where(it => it.All(missing.ContainsKey)).SelectMany(it => it) ?? []];
             foreach ((string name, JsonElement first) in missing)
             {
-                if (own.Members.GetValueOrDefault(name) is { IsDerived: false })
+                if (own.Members.GetValueOrDefault(name) is { IsDerived: false } && !unstored.Contains(name))
                 {
                     writer.WritePropertyName(name);
                     first.WriteTo(writer);

@@ -10,8 +10,12 @@ using System.Text.Unicode;
 namespace CoreEngine.Typed.Codecs;
 
 /// <summary>A framework type that is stored as its own text.</summary>
-internal sealed class TextCodec<T>(Func<T, string> format, Func<string, T> parse) : Codec<T>
+internal sealed class TextCodec<T>(Func<T, string> format, Func<string, T> parse) : Codec<T>, IScalarCodec
 {
+    public string Kind => typeof(T).Name;
+
+    public bool Holds(ReadOnlySpan<byte> token) => Conversion.TryRead(this, token, out _);
+
     internal override void Write(JsonSink sink, T value) =>
         sink.Writer.WriteStringValue(value is null ? null : format(value));
 
@@ -37,7 +41,7 @@ internal sealed class TextCodec<T>(Func<T, string> format, Func<string, T> parse
     internal override bool IsImmutable(HashSet<object> seen) => typeof(T).IsValueType;
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
-        shapes.Get(this, typeof(T).Name, allowsNull, static _ => { });
+        shapes.Get(this, Kind, allowsNull, static _ => { });
 }
 
 internal static class TextCodecs

@@ -383,8 +383,9 @@ public sealed record GroupOptions
     /// <summary>The epoch that removed this replica before the group opened, or 0. A later one can add it.</summary>
     internal ulong RemovedAt { get; init; }
 
-    /// <summary>The commands that a typed state machine rejects without running them. Each is named by the token in
-    /// the fault that it caused. Set it on all replicas. Each records it, so remove it once all are ready.</summary>
+    /// <summary>The commands that a typed state machine rejects without running them. A token from a fault or a stall
+    /// report names one, or one and those that wait behind it. the same tokens on all replicas. Each records
+    /// them, so remove them once all are ready.</summary>
     public IReadOnlyList<string> SkipCommands { get; init; } = [];
 
     /// <summary>Whether the proposing thread compresses commands of 4 KiB or more with LZ4, if that saves an eighth and

@@ -96,12 +96,21 @@ public sealed class InMemoryCluster : IAsyncDisposable
     }
 
     /// <summary>Stops a replica if it is running, and starts a new engine on its data, with no group open.</summary>
+    /// <remarks>An endless command is left running on its old state machine.</remarks>
     /// <exception cref="ArgumentOutOfRangeException">The cluster has no such replica.</exception>
     public async Task<Engine> RestartAsync(uint replica, CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         (EngineOptions options, Engine old) = _replicas[IndexOf(replica)];
-        await old.DisposeAsync().ConfigureAwait(false);
+        try
+        {
+            await old.DisposeAsync().ConfigureAwait(false);
+        }
+        catch (TimeoutException) when (old.Host.Shards.ToArray().All(static shard => shard.Stopped.IsCompleted))
+        {
+            // A process would end here. The engine has logged the call that is left, which can reach no stored data.
+        }
+
         Engine engine = await Engine.OpenAsync(options, cancellationToken).ConfigureAwait(false);
         _replicas[IndexOf(replica)] = (options, engine);
         return engine;

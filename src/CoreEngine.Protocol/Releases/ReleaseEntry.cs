@@ -35,6 +35,12 @@ internal enum ReleaseAction : byte
 
     /// <summary>Body: the group's secret, from which commands derive their random values.</summary>
     SetSecret,
+
+    /// <summary>Ends the skip that began at the basis. Body: the name of the alarm that was there, or none.</summary>
+    EndSkip,
+
+    /// <summary>No member runs the release whose alarm was skipped at the basis, so that alarm may run again.</summary>
+    ResumeAlarm,
 }
 
 /// <summary>The payload of session control 7. Builds that do not know it ignore it.</summary>
@@ -50,6 +56,8 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
 
     internal byte[]? Secret { get; init; }
 
+    internal byte[]? Alarm { get; init; }
+
     /// <summary>Whether a record is such an entry, valid or not.</summary>
     internal static bool IsIn(ReadOnlySpan<byte> record, out Entry entry)
     {
@@ -63,13 +71,14 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
     internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
     {
         var reader = new FieldReader(payload);
-        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.SetSecret);
+        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.ResumeAlarm);
         var entry = new ReleaseEntry(
             action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
         {
             Release = action == ReleaseAction.Announce ? Release.Read(ref reader) : null,
             Report = action == ReleaseAction.Report ? StateReport.Read(ref reader) : null,
             Secret = action == ReleaseAction.SetSecret ? reader.Fixed(SecretBytes).ToArray() : null,
+            Alarm = action == ReleaseAction.EndSkip ? reader.Bytes(SkipLedger.AlarmBytesMax).ToArray() : null,
         };
         return reader.IsComplete ? entry : null;
     }
@@ -84,6 +93,11 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
         Release?.Write(target);
         Report?.Write(target);
         target.Raw(Secret);
+        if (Action == ReleaseAction.EndSkip)
+        {
+            target.Bytes(Alarm);
+        }
+
         return target.Written;
     }
 }

@@ -20,6 +20,7 @@ internal sealed class ReleaseLedger
 {
     private const ulong FormatVersion = 1;
     private const ulong FormatWithSecret = 2;
+    private const ulong FormatWithSkips = 3;
 
     /// <summary>Beyond this count, former members are dropped, oldest announcement first.</summary>
     private const int MembersMax = Limits.ReplicasMax;
@@ -57,11 +58,16 @@ internal sealed class ReleaseLedger
     /// <summary>The key of the commands' random values. Null until it is set, and never changed after that.</summary>
     internal byte[]? Secret { get; private set; }
 
+    /// <summary>Empty unless there is a <see cref="Secret"/>.</summary>
+    internal SkipLedger Skips { get; private init; } = new();
+
     /// <summary>In the order of their announcements.</summary>
     internal IReadOnlyList<LedgerMember> Members => _members;
 
     /// <summary>No replica has announced itself yet, or the latest announcement of one is from 0.3.0.</summary>
     internal bool MayHaveOldEngine => _members is [] || _members.Exists(static member => !member.Release.IsTagged);
+
+    private ulong Format => Secret is null ? FormatVersion : Skips.IsEmpty ? FormatWithSecret : FormatWithSkips;
 
     private bool CanOmitReplies => IsStrict && RepliesKeptAfter < ChangedAt;
 
@@ -88,7 +94,8 @@ internal sealed class ReleaseLedger
             ChangedAt = reader.Number(),
             RepliesKeptAfter = reader.Number(),
             Baseline = reader.Bytes(Release.ShapeBytesMax).ToArray(),
-            Secret = format == FormatWithSecret ? reader.Fixed(ReleaseEntry.SecretBytes).ToArray() : null,
+            Secret = format >= FormatWithSecret ? reader.Fixed(ReleaseEntry.SecretBytes).ToArray() : null,
+            Skips = format == FormatWithSkips ? SkipLedger.Read(ref reader) : new(),
         };
         for (ulong left = reader.Number(MembersMax); left > 0 && reader.IsValid; left--)
         {
@@ -100,7 +107,7 @@ internal sealed class ReleaseLedger
                 reader.Flag() ? StateReport.Read(ref reader) : null));
         }
 
-        return format is FormatVersion or FormatWithSecret && reader.IsComplete ? ledger : null;
+        return format == ledger.Format && reader.IsComplete ? ledger : null;
     }
 
     internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;
@@ -136,6 +143,7 @@ internal sealed class ReleaseLedger
         ReleaseAction.OmitReplies => CanOmitReplies,
         ReleaseAction.Sort => CanSort,
         ReleaseAction.SetSecret => IsStrict && Secret is null,
+        ReleaseAction.EndSkip => entry.Basis == Skips.From && Skips.From != 0,
         _ => true,
     };
 
@@ -173,6 +181,12 @@ internal sealed class ReleaseLedger
             case ReleaseAction.SetSecret:
                 Secret = entry.Secret;
                 break;
+            case ReleaseAction.EndSkip:
+                Skips.End(entry.Alarm);
+                break;
+            case ReleaseAction.ResumeAlarm:
+                Skips.Resume(entry.Basis);
+                break;
             case ReleaseAction.Report:
                 _members[PositionOf(entry.Replica)] = Find(entry.Replica)! with { Report = entry.Report };
                 IsUnverified &= !IsUnanimous(entry.Report!, entry.Value);
@@ -195,8 +209,7 @@ internal sealed class ReleaseLedger
         var target = new ByteBuffer();
         ReadOnlySpan<ulong> fields =
         [
-            Secret is null ? FormatVersion : FormatWithSecret, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0,
-            (ulong)Version, RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter,
+            Format, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter,
         ];
         foreach (ulong field in fields)
         {
@@ -205,6 +218,11 @@ internal sealed class ReleaseLedger
 
         target.Bytes(Baseline);
         target.Raw(Secret);
+        if (!Skips.IsEmpty)
+        {
+            Skips.Write(target);
+        }
+
         target.Varint((ulong)_members.Count);
         foreach (LedgerMember member in _members)
         {

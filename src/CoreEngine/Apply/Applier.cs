@@ -263,7 +263,7 @@ internal sealed class Applier(
         {
             IsStalled = true;
             StallDeadline = long.MaxValue;
-            group.Report(LogEvent.ApplicationBlocked, $"{BusyRefusal()}");
+            group.Report(LogEvent.ApplicationBlocked, group.WithRunning($"{BusyRefusal()}"));
 
             // A slow query keeps its own caller waiting, and nobody else.
             _queries?.Abandon(BusyRefusal(), sparesRunning: true);
@@ -440,7 +440,7 @@ internal sealed class Applier(
         _progress.Index = _first;
         _progress.Restored = _memory!.Restored;
         Stages.Executing();
-        Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);
+        Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, int.Min(_plain, _count));
         Executed(records);
     }
 

@@ -142,6 +142,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Any thread. Set while the replica applies and serves nothing, but still replicates and votes.</summary>
     internal ApplyPause? Pause { get; set; }
 
+    /// <summary>Any thread. Names the command that a typed state machine is in, and how to get past it.</summary>
+    internal Func<string?>? DescribeRunning { private get; set; }
+
     /// <summary>Any thread. See <see cref="ClockCheck"/>.</summary>
     internal ClockFault ClockFault { get; set; }
 
@@ -228,6 +231,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
         bool IsIn(Configuration members) => members.Find(shard.Replica) is { Incarnation: 0 }
             || members.Lists(shard.Replica, shard.Log.Identity.Incarnation);
     }
+
+    /// <summary>Any thread. Adds the command that is running, if any, to the report of a stall.</summary>
+    internal string WithRunning(string stall) => DescribeRunning?.Invoke() is { } entry ? $"{stall}; {entry}" : stall;
 
     internal InvalidOperationException RemovedError() => new($"Group '{Name}': {Removal.Statement}.");
 

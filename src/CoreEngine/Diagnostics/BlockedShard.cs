@@ -19,10 +19,10 @@ internal static class BlockedShard
         shard.Calls.Inline is { } group ? Describe(group)
         : shard.Completions.InlineSince != 0 ? ContinuationText : null;
 
-    internal static string Describe(GroupContext group) =>
+    internal static string Describe(GroupContext group) => group.WithRunning(
         $"Apply, Capture or a query of group '{group.Name}' is blocking the shard's own thread, or the computer is "
         + "overloaded; until it returns, no call on this shard completes or times out. Check CPU load and swapping. A "
-        + "state machine of your own that can block must return false from InlineSafe";
+        + "state machine of your own that can block must return false from InlineSafe");
 
     /// <summary>A periodic check that logs each call that blocks for a second or more, once.</summary>
     internal static Action Watch(ShardContext shard)

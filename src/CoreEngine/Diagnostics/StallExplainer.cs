@@ -70,9 +70,10 @@ internal static class StallExplainer
             return Report(failing, stalledNs, wait);
         }
 
+        string cause = Text(failing, at, status, sample);
         return ExplainMembers(group, sample.Core, failing, since, nowNs)
             ?? ExplainWaits(group, status, sample, failing, blockedSince != 0 ? blockedSince : nowNs)
-            ?? Report(failing, stalledNs, Text(failing, at, status, sample));
+            ?? Report(failing, stalledNs, failing == ProgressCondition.Apply ? group.WithRunning(cause) : cause);
     }
 
     /// <summary>Returns the failing condition and when it began.</summary>

@@ -15,14 +15,16 @@ namespace CoreEngine.Generated;
 /// <remarks>A base class needs its serializers before it can ask the derived class. So it starts with those of an empty
 /// model, which its constructor then lets the generated code fill.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class ReplicatedModel
+public sealed partial class ReplicatedModel : IAlarms
 {
     private readonly List<ICommand> _commands = [];
+    private readonly List<Func<Invocation>> _alarmCalls = [];
     private readonly CodecFormat<Invocation> _calls;
     private bool _restoresCopies;
     private bool? _undoesAssignments;
     private Lazy<IStateJson>? _state;
     private Target? _target;
+    private string[]? _suspended;
 
     /// <summary>Creates an empty model.</summary>
     public ReplicatedModel()
@@ -39,6 +41,8 @@ public sealed partial class ReplicatedModel
 
     /// <summary>The serializer of the replies, for a typed state machine's constructor.</summary>
     public ISerializer<Invocation> Replies { get; } = new ReplyFormat();
+
+    string[]? IAlarms.Suspended { get => _suspended; set => _suspended = value; }
 
     internal List<Alarm> Alarms { get; } = [];
 
@@ -108,12 +112,19 @@ public sealed partial class ReplicatedModel
         where TArguments : struct
     {
         _commands.Add(method);
+        _alarmCalls.Add(() => method.Bind(default));
         Alarms.Add(new(method.Name, due, (group, token) => ProposeAsync(group, method, default, default, token)));
     }
 
     /// <summary>Runs a command, and returns it with its result.</summary>
     public Invocation Apply(Invocation command, in CommandContext context)
     {
+        if (_suspended is not null && Array.IndexOf(_suspended, command.Name) >= 0)
+        {
+            throw new CommandRejectedException(
+                "An operator skipped it, so it is suspended until every replica runs another release.");
+        }
+
         foreach (Alarm alarm in Alarms)
         {
             if (alarm.Progress is { } progress && alarm.Name == command.Name)
@@ -125,6 +136,22 @@ public sealed partial class ReplicatedModel
 
         command.Run(_target!.Machine, context);
         return command;
+    }
+
+    /// <remarks>A base class may put its own bytes before a call.</remarks>
+    string? IAlarms.Find(ReadOnlySpan<byte> command)
+    {
+        foreach (Func<Invocation> bind in _alarmCalls)
+        {
+            (Invocation call, ArrayBufferWriter<byte> bytes) = (bind(), new());
+            _calls.Serialize(call, bytes);
+            if (command.EndsWith(bytes.WrittenSpan))
+            {
+                return call.Name;
+            }
+        }
+
+        return null;
     }
 
     /// <returns>Null unless the group runs a replicated class.</returns>

@@ -178,7 +178,7 @@ internal static class GroupOpening
         if (context.Machine is IReleasedMachine typed)
         {
             typed.SeedRandom(context.Options.Group);
-            var skipped = new SkippedEntries(context, hasDirectory: context.EngineOptions.Memory is null);
+            var skipped = new SkippedEntries(context, typed, context.EngineOptions.Memory?.NotesOf(context.Id));
             var replay = new ReplayCheck(
                 context, isEnabled: context.EngineOptions.HasDirectory && group.Applier.Store is null);
             stages = stages.Add(new GroupReleases(group, typed, skipped, replay));

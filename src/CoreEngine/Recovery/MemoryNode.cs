@@ -4,6 +4,7 @@ using System.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Releases;
 
 namespace CoreEngine.Recovery;
 
@@ -11,12 +12,15 @@ namespace CoreEngine.Recovery;
 internal sealed class MemoryNode(ClusterId cluster, MemoryNetwork network)
 {
     private readonly ConcurrentDictionary<int, Dictionary<string, MemoryStream>> _directories = new();
+    private readonly ConcurrentDictionary<uint, CommandNotes> _notes = new();
 
     internal ClusterId Cluster => cluster;
 
     internal MemoryNetwork Network => network;
 
     internal MemoryRing OpenRing(int shard) => new(_directories.GetOrAdd(shard, static _ => []));
+
+    internal CommandNotes NotesOf(uint group) => _notes.GetOrAdd(group, static _ => new());
 
     internal static MemoryNode Alone(ClusterId cluster) => new(cluster, new MemoryNetwork());
 

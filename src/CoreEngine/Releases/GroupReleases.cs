@@ -29,6 +29,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     private readonly int _version;
     private readonly SkippedEntries _skipped;
     private readonly CommandFaults _faults;
+    private readonly SkipWindow _window;
     private ReleaseLedger _ledger = new();
 
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
@@ -40,10 +41,11 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
         _version = machine.Version;
         _skipped = skipped;
-        _faults = new CommandFaults(group, machine, (index, last, reason) => Pause(index, last, reason));
+        _faults = new CommandFaults(group, machine, skipped, (index, last, reason) => Pause(index, last, reason));
         Gate = machine.Attach(
-            text => group.Report(LogEvent.CommandFailed, text), _skipped.TrySkip, group.Options.ProposalsMax);
+            text => group.Report(LogEvent.CommandFailed, text), _faults.Skips, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
+        _window = new SkipWindow(group, _applier, skipped, _outbox);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose, AcceptsSecret);
         _comparison = new StateComparison(group, _outbox, replay);
         var last = new StopSnapshot(group, runtime.Snapshots, machine, _comparison);
@@ -128,6 +130,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             return default;
         }
 
+        records = _window.Take(records, _ledger, ref count);
         if (arePlain)
         {
             _comparison.Count(count);
@@ -167,7 +170,11 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         }
     }
 
-    public void Executed(ulong last) => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
+    public void Executed(ulong last)
+    {
+        _skipped.Executed(last);
+        _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
+    }
 
     public bool TryHandle(Exception error, ulong lastIndex) => _faults.TryHandle(error, Rise, lastIndex);
 
@@ -222,6 +229,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         }
 
         _negotiation.Step(_ledger, _comparison.HasData);
+        _window.Step(_ledger, _negotiation.IsAnnounced ? _negotiation.Members : []);
         if (_ledger.IsStrict && _negotiation.IsAnnounced && Gate.IsOpen)
         {
             _comparison.Propose(_ledger, _negotiation.Members, _rebuilds.HeldSince);
@@ -271,6 +279,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     {
         Gate.Refuse(refusal, isFinal: true);
         _comparison.Cancel();
+        _skipped.Marker.Close(isInUse: _applier.IsRunning);
     }
 
     /// <summary>HotStuff: a committed entry can make replicas pause, so it needs the votes of a quorum that would not.
@@ -330,7 +339,8 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
                 _rebuilds.Close(entry.Replica);
                 break;
             case ReleaseAction.Activate when _ledger.IsUnverified:
-                // Replaying older entries with a later release would compare their replies' bytes.
+            case ReleaseAction.EndSkip:
+                // A replay of older entries would compare their replies' bytes with a later release's, or need a token.
                 _snapshotAfter = ulong.Max(_snapshotAfter, index);
                 break;
             case ReleaseAction.Activate:
@@ -352,7 +362,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     private bool TryRaise(ReleaseEntry entry, CommandContext context)
     {
-        if (_skipped.TrySkip(context))
+        if (_skipped.TrySkipAlone(context))
         {
             _ledger.SkipRaise(context.Index);
         }
@@ -364,17 +374,17 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
                 $"{Unsupported(entry.Value, context.Index)}. Only if entering it failed on every replica, "
                 + _faults.SkipAdvice(context));
         }
-        else
+        else if (new VersionRise(_ledger.Version, context) is var rise && _faults.TryEnter(rise))
         {
             SnapshotDatabaseAfter(context.Index);
-            Rise = new VersionRise(_ledger.Version, context);
+            Rise = rise;
             _applier.MarkRise(Rise);
             _ledger.Execute(entry, context.Index);
             _group.Report(LogEvent.ReleaseChanged, $"application version {entry.Value} from index {context.Index} on");
         }
 
         Publish();
-        return _group.Pause is null;
+        return _group.Pause is null && _group.Fault is null;
     }
 
     private string Unsupported(int version, ulong index) =>
@@ -433,6 +443,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         (_applier.Sessions.IsStrict, _applier.Sessions.StartsKeyClock) = (_ledger.IsStrict, _ledger.Secret is not null);
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
         _negotiation.LedgerChanged(_ledger);
+        _window.LedgerChanged(_ledger);
         WakeUp();
     }
 

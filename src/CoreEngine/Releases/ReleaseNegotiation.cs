@@ -65,6 +65,14 @@ internal sealed class ReleaseNegotiation(
 
     private bool NeedsSecret => _lacksSecret && acceptsSecret();
 
+    /// <inheritdoc cref="Release.Build"/>
+    internal static ulong BuildOf(IReleasedMachine machine)
+    {
+        Type type = machine.GetType();
+        byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
+        return Release.Tag(Digest.Of(build).First);
+    }
+
     /// <summary>The ledger's announcements or mode have changed.</summary>
     internal void LedgerChanged(ReleaseLedger ledger)
     {
@@ -110,7 +118,7 @@ internal sealed class ReleaseNegotiation(
             ? _shard.LeaderlessTimeoutNs
             : long.Max(_shard.LeaderlessTimeoutNs, _shard.ProposalTimeoutNs / 4);
         _openAtNs = IsCaughtUp ? long.Min(_openAtNs, _shard.Now + graceNs) : _openAtNs;
-        if (isSettled || (outbox.HasReached(_openAtNs) && !IsAdvancing(ledger, hasData)))
+        if (ledger.Skips.From == 0 && (isSettled || (outbox.HasReached(_openAtNs) && !IsAdvancing(ledger, hasData))))
         {
             ReportLaggards(ledger);
             gate.Open();
@@ -134,10 +142,8 @@ internal sealed class ReleaseNegotiation(
             shape = [];
         }
 
-        Type type = machine.GetType();
-        byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
         int version = int.Min(machine.Version, group.Options.MaxApplicationVersion ?? int.MaxValue);
-        Release release = new(group.BootId, version, Release.Tag(Digest.Of(build).First), shape);
+        Release release = new(group.BootId, version, BuildOf(machine), shape);
         return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.FeatureLevel < FeatureLevels.Secrets
             ? release
             : release.WithSecrets();

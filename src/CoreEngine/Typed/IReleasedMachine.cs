@@ -40,12 +40,26 @@ internal interface IReleasedMachine : ITypedMachine
     void Raise(in VersionRise rise);
 }
 
+/// <summary>The alarms of a replicated class, for skipping one that fails.</summary>
+internal interface IAlarms
+{
+    /// <summary>The names of those whose commands are rejected without being run; null if none.</summary>
+    string[]? Suspended { get; set; }
+
+    /// <returns>The name of the alarm that a command calls, or null. It runs none of the command's code.</returns>
+    string? Find(ReadOnlySpan<byte> command);
+}
+
 /// <summary>Names an entry in <see cref="GroupOptions.SkipCommands"/>. The check digits keep a typing error, or a
 /// setting that outlives its cluster, from skipping an acknowledged command.</summary>
 internal static class SkipToken
 {
     internal static string Of(ulong index, ulong stamp) =>
         $"{index}-{unchecked((uint)StateHash.Of(index, stamp, 0, 0, 0)):x8}";
+
+    /// <summary>Names the entry together with the commands that wait behind it.</summary>
+    internal static string OfRest(ulong index, ulong stamp) =>
+        $"{index}-{unchecked((uint)StateHash.Of(index, stamp, 1, 0, 0)):x8}";
 
     /// <returns>0 if the text is not a token.</returns>
     internal static ulong IndexOf(string? token) => token?.Split('-') is [var index, { Length: 8 }]

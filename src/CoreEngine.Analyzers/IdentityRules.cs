@@ -12,6 +12,14 @@ internal static class IdentityRules
 {
     private const int DepthMax = 6;
 
+    /// <summary>The members that return some of a collection's own items.</summary>
+    private static readonly HashSet<string?> Selections =
+    [
+        "this[]", "Find", "FindLast", "FindAll", "First", "FirstOrDefault", "Last", "LastOrDefault", "Single",
+        "SingleOrDefault", "ElementAt", "Min", "Max", "MinBy", "MaxBy", "Where", "Take", "Skip", "OrderBy",
+        "OrderByDescending", "ThenBy", "ThenByDescending", "ToList", "ToArray",
+    ];
+
     internal static IEnumerable<Finding> Check(CommandCode code)
     {
         if (code.Machine is not { IsGenerated: true, Kind: MachineKind.Typed })
@@ -39,23 +47,70 @@ internal static class IdentityRules
     {
         IBinaryOperation { OperatorKind: BinaryOperatorKind.Equals or BinaryOperatorKind.NotEquals } test =>
             Compares(test, [.. test.ChildOperations.Select(static it => it.WithoutConversions()!)], project),
-        IInvocationOperation { TargetMethod.Name: "Equals" or "Contains" or "Remove" or "IndexOf" } call =>
-            project.CodeOf(call) is null
-            && call.Arguments.Any(it => HasComparedReference(it.Value.WithoutConversions()?.Type, project, 0)),
+        IInvocationOperation
+        {
+            TargetMethod.Name: "Equals" or "ReferenceEquals" or "Contains" or "ContainsKey" or "Remove" or "IndexOf",
+        } call => project.CodeOf(call) is null && Compares(call, project),
         _ => false,
     };
 
+    private static bool Compares(IInvocationOperation call, Project project)
+    {
+        IOperation[] arguments = [.. call.Arguments.Select(static it => it.Value.WithoutConversions()!)];
+        return arguments.Any(it =>
+                HasComparedReference(it.Type, project, 0) && !IsFoundIn(it, call.Receiver(), project))
+            || arguments.Append(call.TargetMethod.Name is "Equals" ? call.Receiver() : null).Any(it =>
+                it?.Type is { TypeKind: TypeKind.Class } type && IsInstance(it, project)
+                && (call.TargetMethod.Name is "ReferenceEquals"
+                    || type.SelfAndBases().All(each => each.SpecialType != 0 || each.GetMembers("Equals").IsEmpty))
+                && Enumeration.Of(type, project) is null);
+    }
+
     private static bool Compares(IBinaryOperation test, IOperation[] sides, Project project)
     {
-        if (sides.Any(static it => it.ConstantValue.HasValue) || !project.Declares(sides[0].Type))
+        if (sides.Any(static it => it.ConstantValue.HasValue) || !IsStorable(sides[0].Type, project))
         {
             return false;
         }
 
         return test.OperatorMethod is null && sides[0].Type!.IsReferenceType
-            ? sides.Any(it => IsStatic(it, project) || it.Type?.GetMembers("Equals").IsEmpty is false)
+            ? sides.Any(it => IsInstance(it, project)
+                    || (project.Declares(it.Type) && !it.Type!.GetMembers("Equals").IsEmpty))
+                && sides.Any(it => Enumeration.Of(it.Type, project) is null)
             : HasComparedReference(sides[0].Type, project, 0);
     }
+
+    /// <summary>Whether the value is an item of this very collection, which equals itself on every replica.</summary>
+    private static bool IsFoundIn(IOperation? value, IOperation? collection, Project project, int depth = 0)
+    {
+        bool IsFound(IOperation? next) => IsFoundIn(next, collection, project, depth + 1);
+        bool AreFound(IOperation?[] all) => all.Length > 0 && all.All(IsFound);
+        value = value.WithoutConversions();
+        return collection is not null && depth < 2 * DepthMax && value switch
+        {
+            null => false,
+            IThrowOperation or { ConstantValue.HasValue: true } => true,
+            _ when depth > 0 && value.Symbol().Is(collection.Symbol()) && value.Text() == collection.Text() => true,
+            ICoalesceOperation either => AreFound([either.Value, either.WhenNull]),
+            IConditionalOperation choice => AreFound([choice.WhenTrue, choice.WhenFalse]),
+            ILocalReferenceOperation local => AreFound([.. ValuesOf(local)]),
+            _ when project.CodeOf(value) is { } body => AreFound([.. body.Returns()]),
+            _ => (value is IImplicitIndexerReferenceOperation || Selections.Contains(value.Symbol()?.Name))
+                && IsFound(value.Receiver()),
+        };
+    }
+
+    private static IEnumerable<IOperation?> ValuesOf(ILocalReferenceOperation use) =>
+        use.Root().Descendants().SelectMany(it => (IEnumerable<IOperation?>)(it switch
+        {
+            IForEachLoopOperation loop when loop.Locals.Any(use.Local.Is) => [loop.Collection],
+            IIsPatternOperation test when use.Local.Is((test.Pattern as IDeclarationPatternOperation)?.DeclaredSymbol)
+                || test.Pattern.DescendantsAndSelf().OfType<IRecursivePatternOperation>()
+                    .Any(part => part.Parent is not IPropertySubpatternOperation && use.Local.Is(part.DeclaredSymbol))
+                => [test.Value],
+            _ when use.Local.Is(it.StoredIn()) => [it],
+            _ => [],
+        }));
 
     /// <summary>An immutable record may be held twice, but its generated equality compares collections by reference.
     /// </summary>
@@ -68,6 +123,13 @@ internal static class IdentityRules
 
     private static bool IsReadOnlyCollection(ITypeSymbol type) => type.ItemType() is not null
         && (type.Name.Contains("Immutable") || type.Name.Contains("ReadOnly") || type.Name is "IEnumerable");
+
+    private static bool IsStorable(ITypeSymbol? type, Project project) =>
+        type is not null && (project.Declares(type) || project.IsLibrary(type));
+
+    private static bool IsInstance(IOperation value, Project project) => IsStorable(value.Type, project)
+        && (IsStatic(value, project)
+            || (value is IFieldReferenceOperation { Field.IsStatic: true } held && !project.Declares(held.Field)));
 
     private static bool IsStatic(IOperation value, Project project) =>
         value is IMemberReferenceOperation { Member: { IsStatic: true } member } && project.Declares(member)

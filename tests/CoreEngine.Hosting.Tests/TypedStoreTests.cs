@@ -22,7 +22,7 @@ public sealed partial class TypedStoreTests
         Assert.True((await store.PutAsync("a", new Account().Add(100), json)).IsCommitted);
         Assert.True((await store.RunTransactionAsync(
             async it => it.Put("a", (await it.GetAsync("a", json))!.Add(1), json))).IsCommitted);
-        var tagged = new Account { Tags = new(StringComparer.OrdinalIgnoreCase) };
+        var tagged = new Account { Tags = new(EqualityComparer<string>.Create(string.Equals, it => it.Length)) };
         _ = await Assert.ThrowsAsync<ArgumentException>(async () => await store.PutAsync("a", tagged, json));
         Account stored = Assert.Single((await store.ScanAsync(KeyRange.All, json, limit: 9)).Items).Value;
         Assert.Equal(101, stored.Balance);

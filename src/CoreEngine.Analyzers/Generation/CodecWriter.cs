@@ -17,8 +17,9 @@ internal sealed class CodecWriter
     private const int NameLengthMax = 2000;
 
     private readonly Unit _unit;
-    private readonly Comparers _comparers;
+    private readonly HashCodes _hashCodes;
     private readonly Dictionary<string, string> _names = [];
+    private readonly Dictionary<ISymbol, Enumeration?> _enumerations = new(Symbols.Comparer);
 
     /// <summary>Each serializer follows those that it needs. Objects get their fields only afterwards.</summary>
     private readonly List<string> _members = [];
@@ -28,7 +29,7 @@ internal sealed class CodecWriter
     {
         (_unit, Initializers) = (unit, new(unit));
         Objects = new(unit, this);
-        _comparers = new(unit, Initializers);
+        _hashCodes = new(unit, Initializers);
     }
 
     internal Initializers Initializers { get; }
@@ -44,11 +45,12 @@ internal sealed class CodecWriter
     {
         if (!type.IsReferenceType)
         {
-            return OfAny(type, member);
+            string value = OfAny(type, member);
+            return _hashCodes.IsCache(member) ? Declare(Code.Of(type), $"{Code.Model}.Cache({value})", out _) : value;
         }
 
         ITypeSymbol plain = type.WithNullableAnnotation(NullableAnnotation.NotAnnotated);
-        string codec = OfAny(plain, member);
+        string codec = OfInstances(plain, member) ?? OfAny(plain, member);
         return type.NullableAnnotation == NullableAnnotation.NotAnnotated && codec is not "null"
             ? Declare(Code.Of(plain), $"{Code.Model}.NotNull({codec})", out _)
             : codec;
@@ -62,6 +64,7 @@ internal sealed class CodecWriter
             return _unit.CannotStore(member, obstacle);
         }
 
+        _hashCodes.RequireNoneStored(type);
         string? creation = Scalars.CodecOf(type) ?? type switch
         {
             INamedTypeSymbol { TypeKind: TypeKind.Enum } choice => OfEnum(choice, member),
@@ -141,6 +144,16 @@ internal sealed class CodecWriter
             + $"isFlags: {Code.Of(type.Attribute("Flags") is not null)}, isNumeric: {Code.Of(isNumeric)})";
     }
 
+    private string? OfInstances(ITypeSymbol type, ISymbol member)
+    {
+        if (!_enumerations.TryGetValue(type, out Enumeration? found))
+        {
+            _enumerations[type] = found = _unit.CanUse(type) ? Enumeration.Of(type, _unit.Project) : null;
+        }
+
+        return found is null ? null : Declare(Code.Of(type), found.Write(_unit, () => OfAny(type, member)), out _);
+    }
+
     private string OfCollection(ITypeSymbol type, CollectionKind kind, ISymbol member)
     {
         ITypeSymbol item = CollectionKind.ItemOf(type);
@@ -156,9 +169,21 @@ internal sealed class CodecWriter
                 + $"{OfAny(parts[0], member)}, {Of(parts[1], member)})";
         }
 
-        string? comparer =
-            kind.HasComparer ? _comparers.ComparerOf(type, member, CollectionKind.IsSorted(type)) : null;
-        return
-            $"{Code.Model}.Collection<{Code.Of(type)}, {Code.Of(item)}>({items}, {kind.ArgumentsFor(type, comparer)})";
+        string types = $"<{Code.Of(type)}, {Code.Of(item)}>";
+        string codec = $"{Code.Model}.Collection{types}({items}, {kind.ArgumentsFor(type)})";
+        if (CollectionKind.HashTableOf(type, out ITypeSymbol key) is { } table && !_hashCodes.IsStable(key))
+        {
+            codec = $"{Code.Model}.Shuffled{types}({codec}, static it => (object)it is {table} {{ Count: > 1 }})";
+        }
+
+        if (!kind.HasComparer || type is not INamedTypeSymbol keyed)
+        {
+            return codec;
+        }
+
+        var source = new Comparers(_unit, Initializers, type, member);
+        source.RequireOrder(kind.ComparedIn(keyed)[0]);
+        codec = $"{Code.Model}.Compared{types}({codec}, {kind.ArgumentsFor(keyed, source)})";
+        return source.IsDeclared ? $"{Code.Model}.Declared{types}({Declare(Code.Of(type), codec, out _)})" : codec;
     }
 }

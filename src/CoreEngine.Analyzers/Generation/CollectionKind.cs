@@ -6,7 +6,7 @@ namespace CoreEngine.Analyzers.Generation;
 
 /// <summary>How one of the framework's collections is built from a list of its items.</summary>
 /// <param name="concrete">The type that is built for an interface.</param>
-/// <param name="create">An expression of <c>items</c>. TYPE and COMPARER are replaced.</param>
+/// <param name="create">An expression of <c>items</c>. TYPE, NAME, COMPARER and VALUES are replaced.</param>
 /// <param name="comparer">The property that has its comparer, if it has one.</param>
 internal sealed class CollectionKind(string create, string? comparer = null, string? concrete = null)
 {
@@ -28,8 +28,9 @@ internal sealed class CollectionKind(string create, string? comparer = null, str
         ("SortedDictionary SortedList", new(Filled, "Comparer")),
         ("ImmutableArray ImmutableList ImmutableQueue", new($"{Immutable}.NAME.CreateRange(items)")),
         ("ImmutableStack", new($"{Immutable}.NAME.CreateRange({Linq}.Reverse(items))")),
-        ("ImmutableHashSet ImmutableSortedSet ImmutableDictionary ImmutableSortedDictionary",
-            new($"{Immutable}.NAME.CreateRange(COMPARER, items)", "KeyComparer")),
+        ("ImmutableHashSet ImmutableSortedSet", new($"{Immutable}.NAME.CreateRange(COMPARER, items)", "KeyComparer")),
+        ("ImmutableDictionary ImmutableSortedDictionary",
+            new($"{Immutable}.NAME.CreateRange(COMPARER, VALUES, items)", "KeyComparer")),
     }.SelectMany(static row => row.Names.Split(' '), static (row, name) => (name, row.Kind))
         .ToDictionary(static it => it.name, static it => it.Kind);
 
@@ -56,45 +57,103 @@ internal sealed class CollectionKind(string create, string? comparer = null, str
     internal static ITypeSymbol ItemOf(ITypeSymbol type) =>
         (type.GetMembers("UnorderedItems").OfType<IPropertySymbol>().FirstOrDefault()?.Type ?? type).ItemType()!;
 
+    /// <summary>The type that its comparer compares, and that of the values if they have a comparer too.</summary>
+    internal ITypeSymbol[] ComparedIn(INamedTypeSymbol type) => create.Contains("VALUES")
+        ? [.. type.TypeArguments]
+        : [type.TypeArguments[type.Name is "PriorityQueue" ? 1 : 0]];
+
     /// <summary>The arguments of <c>ReplicatedModel.Collection</c> that follow the item.</summary>
-    /// <param name="given">The source's comparer, or null.</param>
-    internal string ArgumentsFor(ITypeSymbol type, string? given)
+    internal string ArgumentsFor(ITypeSymbol type)
     {
-        ITypeSymbol[] arguments = [.. (type as INamedTypeSymbol)?.TypeArguments ?? []];
-        string built = concrete is null
-            ? Code.Of(type)
-            : $"{Code.Generic}.{concrete}<{Code.List(arguments.Select(Code.Of))}>";
-        given ??= HasComparer ? DefaultComparer(type, arguments[type.Name is "PriorityQueue" ? 1 : 0]) : "";
         string items = type.Name switch
         {
             "PriorityQueue" => "it.UnorderedItems",
-            "ImmutableArray" => $"it.IsDefault ? null : ({Code.Generic}.IEnumerable<{Code.Of(arguments[0])}>)it",
+            "ImmutableArray" => $"it.IsDefault ? null : ({Code.Generic}.IEnumerable<{Code.Of(ItemOf(type))}>)it",
             _ => "it",
         };
-
-        // One pass, because the application's names may contain the placeholders.
-        string creation = System.Text.RegularExpressions.Regex.Replace(
-            create, "TYPE|NAME|COMPARER",
-            found => found.Value switch { "TYPE" => built, "NAME" => type.Name, _ => given });
+        string[] defaults = HasComparer ? [.. ContractsOf((INamedTypeSymbol)type).Select(DefaultOf)] : [""];
         bool isOrdered = !HasComparer || type.Name is "OrderedDictionary" or "PriorityQueue";
         bool isMutable =
             !(type.Name.Contains("ReadOnly") || type.Name.Contains("Immutable") || type.Name is "IEnumerable");
-        return $"static it => {items}, static items => {creation}, static it => {IsRestorable(type, built, given)}, "
+        return $"static it => {items}, static items => {Creation(type, defaults)}, "
+            + $"static it => {IsRestorable(type, Built(type))}, "
             + $"isOrdered: {Code.Of(isOrdered)}, isMutable: {Code.Of(isMutable)}";
     }
 
-    private static string DefaultComparer(ITypeSymbol type, ITypeSymbol key) =>
-        $"{Code.Generic}.{(IsSorted(type) ? "Comparer" : "EqualityComparer")}<{Code.Of(key)}>.Default";
-
-    private string IsRestorable(ITypeSymbol type, string built, string given)
+    /// <summary>The arguments of <c>ReplicatedModel.Compared</c> that follow the collection.</summary>
+    internal string ArgumentsFor(INamedTypeSymbol type, Comparers source)
     {
-        if (HasComparer)
+        string[] contracts = ContractsOf(type);
+        string keys = DefaultOf(contracts[0]), values = contracts.Length > 1 ? DefaultOf(contracts[1]) : "null";
+        string actual = concrete is null ? $"it.{comparer}" : $"{Behind(type)} as {Interface(contracts[0])} ?? {keys}";
+        string creation = Creation(type, [.. contracts.Select((it, at) => $"({Interface(it)})by.Item{at + 1}")]);
+        return $"static it => ({actual}, {(contracts.Length > 1 ? "it.ValueComparer" : "null")}), "
+            + $"static (items, by) => {creation}, ({keys}, {values}), "
+            + $"static () => ({source.Keys ?? keys}, {source.Values ?? values}), "
+            + $"[{Code.List(source.Named(ComparedIn(type)))}], "
+            + $"isSorted: {Code.Of(IsSorted(type))}, isAmbiguous: {Code.Of(source.IsAmbiguous)}";
+    }
+
+    /// <summary>The immutable hash table that a value of this type may be, or null.</summary>
+    internal static string? HashTableOf(ITypeSymbol type, out ITypeSymbol key)
+    {
+        key = ItemOf(type);
+        if (type.Name.Contains("List")
+            || (type.TypeKind != TypeKind.Interface && type.Name is not ("ImmutableHashSet" or "ImmutableDictionary")))
         {
-            return $"it.GetType() == typeof({built}) && {Code.Model}.IsSameComparer((({built})it).{comparer}, {given})";
+            return null;
         }
 
+        bool isMap = key.Name is "KeyValuePair" && !type.Name.Contains("Set");
+        ITypeSymbol[] parts = isMap ? [.. ((INamedTypeSymbol)key).TypeArguments] : [key];
+        key = parts[0];
+        return $"{Immutable}.Immutable{(isMap ? "Dictionary" : "HashSet")}<{Code.List(parts.Select(Code.Of))}>";
+    }
+
+    private static string DefaultOf(string contract) => $"{Code.Generic}.{contract}.Default";
+
+    private static string Interface(string contract) => $"{Code.Generic}.I{contract}";
+
+    /// <summary>An expression for the comparer of whichever of the framework's classes is behind an interface.
+    /// </summary>
+    private static string Behind(INamedTypeSymbol type)
+    {
+        string[] classes = type.Arity == 1
+            ? ["Generic.HashSet", "Generic.SortedSet", "Frozen.FrozenSet", "Immutable.ImmutableHashSet",
+                "Immutable.ImmutableSortedSet"]
+            : ["Generic.Dictionary", "Generic.SortedDictionary", "Generic.SortedList", "Generic.OrderedDictionary",
+                "Frozen.FrozenDictionary", "Concurrent.ConcurrentDictionary", "Immutable.ImmutableDictionary",
+                "Immutable.ImmutableSortedDictionary"];
+        IEnumerable<string> arms = classes.Select(it =>
+            $"global::System.Collections.{it}<{Code.List(type.TypeArguments.Select(Code.Of))}> known => "
+            + $"(object)known.{(it.Contains("Immutable") ? "KeyComparer" : "Comparer")}");
+        return $"((object)it switch {{ {Code.List(arms)}, _ => null }})";
+    }
+
+    private string[] ContractsOf(INamedTypeSymbol type) =>
+    [
+        .. ComparedIn(type)
+            .Select((it, at) => $"{(at == 0 && IsSorted(type) ? "" : "Equality")}Comparer<{Code.Of(it)}>"),
+    ];
+
+    private string Built(ITypeSymbol type) => concrete is null
+        ? Code.Of(type)
+        : $"{Code.Generic}.{concrete}<{Code.List(((INamedTypeSymbol)type).TypeArguments.Select(Code.Of))}>";
+
+    /// <summary>One pass, because the application's names may contain the placeholders.</summary>
+    private string Creation(ITypeSymbol type, string[] comparers) => System.Text.RegularExpressions.Regex.Replace(
+        create, "TYPE|NAME|COMPARER|VALUES", found => found.Value switch
+        {
+            "TYPE" => Built(type),
+            "NAME" => type.Name,
+            "VALUES" => comparers[1],
+            _ => comparers[0],
+        });
+
+    private string IsRestorable(ITypeSymbol type, string built)
+    {
         string item = Code.Of(ItemOf(type));
-        return type.TypeKind == TypeKind.Class ? $"it.GetType() == typeof({built})"
+        return type.TypeKind == TypeKind.Class || HasComparer ? $"it.GetType() == typeof({built})"
             : type.TypeKind == TypeKind.Interface
                 ? $"it is {Code.Generic}.IReadOnlyList<{item}> and not {Code.Generic}.ISet<{item}>"
             : "true";

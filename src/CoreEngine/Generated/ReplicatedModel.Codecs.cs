@@ -51,6 +51,41 @@ public sealed partial class ReplicatedModel
         bool isMutable) =>
         new CollectionCodec<T, TItem>((Codec<TItem>)item, items, create, isRestorable, isOrdered, isMutable);
 
+    /// <summary>A result of <see cref="Collection"/> whose values may have another order in each process.</summary>
+    public static ISerializer<T> Shuffled<T, TItem>(ISerializer<T> collection, Func<T, bool> isShuffled)
+    {
+        ((CollectionCodec<T, TItem>)collection).IsShuffled = isShuffled;
+        return collection;
+    }
+
+    /// <summary>A result of <see cref="Collection"/> that has a comparer for its keys, and perhaps one for its values.
+    /// </summary>
+    public static ISerializer<T> Compared<T, TItem>(
+        ISerializer<T> collection,
+        Func<T, (object, object?)> comparers,
+        Func<List<TItem>, (object, object?), T> create,
+        (object, object?) defaults,
+        Func<(object, object?)> usual,
+        (string, Func<object>)[] named,
+        bool isSorted,
+        bool isAmbiguous)
+    {
+        ((CollectionCodec<T, TItem>)collection).Comparers =
+            new(new(defaults, usual, named), comparers, create, isSorted, isAmbiguous);
+        return collection;
+    }
+
+    /// <summary>A result of <see cref="Compared"/>, for a member whose initializer gives the usual comparer.</summary>
+    public static ISerializer<T> Declared<T, TItem>(ISerializer<T> collection) =>
+        ((CollectionCodec<T, TItem>)collection).Declare();
+
+    /// <summary>A field that caches a hash code, and comes back empty.</summary>
+    public static ISerializer<T> Cache<T>(ISerializer<T> inner) => new CacheCodec<T>((Codec<T>)inner);
+
+    /// <summary>A class whose values are its static instances.</summary>
+    public static ISerializer<T> Instances<T>(ISerializer<T>? fields, Func<(string, T)[]> declared, bool isClosed)
+        where T : class => new InstanceCodec<T>((Codec<T>?)fields, declared, isClosed);
+
     /// <summary>Whether two collections order or match their keys alike.</summary>
     public static bool IsSameComparer(object? actual, object? expected)
     {

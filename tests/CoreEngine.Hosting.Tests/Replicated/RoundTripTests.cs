@@ -69,12 +69,13 @@ public sealed class RoundTripTests
     }
 
     [Fact]
-    public async Task A_snapshot_refuses_an_object_in_two_places_and_another_comparer()
+    public async Task A_snapshot_refuses_an_object_in_two_places_and_a_comparer_without_a_name()
     {
         (Zoo shared, Zoo compared, Census census) = (new(), new(), Draw(new(1)));
         Array.ForEach([shared, compared], static it => ((IReleasedMachine)it).VerifyRelease());
         _ = shared.Record(shared.Record(census with { Animals = [] }));
-        _ = compared.Record(census with { Keepers = census.Keepers.WithComparer(StringComparer.OrdinalIgnoreCase) });
+        var unnamed = EqualityComparer<string>.Create(string.Equals, static it => it.Length);
+        _ = compared.Record(census with { Keepers = census.Keepers.WithComparer(unnamed) });
 
         Assert.Matches("Census.BySpot .* elsewhere", await FailureAsync(shared));
         Assert.Matches("Census.Keepers .* comparer", await FailureAsync(compared));
@@ -131,7 +132,7 @@ public sealed class RoundTripTests
 
     internal static async Task RestoreAsync(IStateMachine source, IStateMachine target)
     {
-        ((IReleasedMachine)source).Rules = new() { IsStrict = true };
+        ((IReleasedMachine)source).Rules = new() { IsStrict = true, Secret = new byte[32] };
         var pipe = new Pipe(new(pauseWriterThreshold: 0));
         await source.Capture()!.WriteAsync(pipe.Writer, default);
         await pipe.Writer.CompleteAsync();
@@ -140,7 +141,7 @@ public sealed class RoundTripTests
 
     internal static T Copy<T>(ISerializer<T> serializer, T value) => serializer.Deserialize(Write(serializer, value));
 
-    private static byte[] Write<T>(ISerializer<T> serializer, T value)
+    internal static byte[] Write<T>(ISerializer<T> serializer, T value)
     {
         var bytes = new ArrayBufferWriter<byte>();
         serializer.Serialize(value, bytes);
@@ -150,7 +151,7 @@ public sealed class RoundTripTests
     private static Animal Adopt(string animal) => Zoo.Methods.Adopt.Arguments
         .Deserialize(Encoding.UTF8.GetBytes($$"""{"$type":"Adopt","Animal":{{animal}}}""")).Animal;
 
-    private static ulong HashOf(IReleasedMachine machine) => machine.CaptureComparable()!.Hash(default).Hash;
+    internal static ulong HashOf(IReleasedMachine machine) => machine.CaptureComparable()!.Hash(default).Hash;
 
     private static string Dump(object? value) => value switch
     {

@@ -48,11 +48,21 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
         (Shape? baseline, (uint, Shape)[] peers) =
             CommandFitter.FindOthers(Structure, Form.Writes is null ? readers : CommandReaders.Any);
         FormerCommands? former = readers.Writer is [] ? null : FormerCommands.Of(readers.Writer, Structure);
+        (uint, Shape, bool)[] others =
+        [
+            .. from member in Form.Writes is null ? readers.Members : []
+               where !member.Shape.AsSpan().SequenceEqual(Shape)
+               let shape = Codecs.Shape.Parse(member.Shape)
+               where shape is not null
+               let differs = CommandComparers.Differ(Structure, shape)
+               orderby differs descending
+               select (member.Replica, shape, differs),
+        ];
         return new FunctionFormat<T>(
             (value, writer) =>
             {
                 ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
-                WriteCommand(value, json ?? writer, baseline, peers);
+                WriteCommand(value, json ?? writer, baseline, peers, others);
                 WriteStored(json, writer);
             },
             bytes => Form.ToJson(bytes) is var json && former is not null && json.SequenceEqual(bytes)
@@ -103,19 +113,38 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
         }
     }
 
-    private void WriteCommand(T value, IBufferWriter<byte> writer, Shape? baseline, (uint, Shape)[] peers)
+    /// <param name="peers">The members whose commands have another structure.</param>
+    /// <param name="others">Those, and the members that differ only in comparers. True where an unmarked
+    /// collection would get another.</param>
+    private void WriteCommand(
+        T value, IBufferWriter<byte> writer, Shape? baseline, (uint, Shape)[] peers, (uint, Shape, bool)[] others)
     {
-        ArrayBufferWriter<byte>? whole = baseline is null ? null : new();
-        if (JsonSink.Write(whole ?? writer, codec, value, use) is { } loss)
+        ArrayBufferWriter<byte>? whole = baseline is null && others is [] ? null : new();
+        if (JsonSink.Write(whole ?? writer, codec, value, use, out bool hasMarks) is { } loss)
         {
             throw new CommandRefusedException(new Refusal(RefusalCode.NotSerializable), loss);
         }
 
-        if (whole is not null)
+        if (whole is null)
         {
-            using var document = JsonDocument.Parse(whole.WrittenMemory, JsonTree.Deep);
-            JsonOutput.Write(writer, (document.RootElement, Structure, baseline, peers), static (json, it) =>
-                new CommandFitter(json).Write(it.RootElement, "command", it.Structure, it.baseline!, it.peers));
+            return;
         }
+
+        ReadOnlyMemory<byte> fitted = whole.WrittenMemory;
+        foreach ((uint replica, Shape shape, bool differs) in others)
+        {
+            hasMarks |= differs;
+            fitted = hasMarks ? CommandComparers.Fit(fitted.Span, Structure, replica, shape) : fitted;
+        }
+
+        if (baseline is null)
+        {
+            writer.Write(fitted.Span);
+            return;
+        }
+
+        using var document = JsonDocument.Parse(fitted, JsonTree.Deep);
+        JsonOutput.Write(writer, (document.RootElement, Structure, baseline, peers), static (json, it) =>
+            new CommandFitter(json).Write(it.RootElement, "command", it.Structure, it.baseline!, it.peers));
     }
 }

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Collections.ObjectModel;
 using System.Linq;
@@ -8,7 +9,7 @@ namespace CoreEngine.Typed.Codecs;
 
 /// <summary>An array, a list, a set or a dictionary.</summary>
 /// <param name="item">An <see cref="IEntryCodec"/> makes it a JSON object.</param>
-/// <param name="isRestorable">Whether <paramref name="create"/> gives the same type and comparer.</param>
+/// <param name="isRestorable">Whether <paramref name="create"/> gives the same class.</param>
 internal sealed class CollectionCodec<T, TItem>(
     Codec<TItem> item,
     Func<T, IEnumerable<TItem>?> items,
@@ -17,10 +18,29 @@ internal sealed class CollectionCodec<T, TItem>(
     bool isOrdered,
     bool isMutable) : Codec<T>
 {
-    private const string Changed = "would be read back as another kind of collection, or with another comparer. "
-        + "Declare its exact type and name the comparer where it is created, or use an array.";
+    private const string Changed =
+        "would be read back as another kind of collection. Declare its exact type, or use an array.";
+
+    private const string Unnamed = "has a comparer that could not be found again. Use a StringComparer, or keep it in "
+        + "a static field that the replicated class can use.";
 
     private readonly IEntryCodec? _entry = item as IEntryCodec;
+
+    /// <summary>Null for a collection without a comparer. Set before the first use.</summary>
+    internal CollectionComparers<T, TItem>? Comparers { get; set; }
+
+    /// <summary>Whether a value's order differs in each process. Set before the first use.</summary>
+    internal Func<T, bool>? IsShuffled { get; set; }
+
+    /// <summary>For a member that declares its comparer: the codec of the other members with this type.</summary>
+    private CollectionCodec<T, TItem>? Undeclared { get; init; }
+
+    internal CollectionCodec<T, TItem> Declare() => new(item, items, create, isRestorable, isOrdered, isMutable)
+    {
+        Comparers = Comparers,
+        IsShuffled = IsShuffled,
+        Undeclared = this,
+    };
 
     internal override void Write(JsonSink sink, T value)
     {
@@ -42,10 +62,15 @@ internal sealed class CollectionCodec<T, TItem>(
         }
 
         bool hasIdentity = (isMutable || typeof(T).IsInterface) && value is not Array { Length: 0 };
+        string? mark = MarkOf(sink, value);
+        ComparerMark.Begin(sink.Writer, mark);
         if (sink.TryEnter(hasIdentity ? value : null, isView: !isMutable))
         {
-            WriteItems(sink, all);
+            bool sorts = sink is { Use: JsonUse.Command, IsSortKey: false } && IsShuffled?.Invoke(value) == true;
+            WriteItems(sink, sorts ? Sorted(all) : all);
         }
+
+        ComparerMark.End(sink.Writer, mark);
     }
 
     internal override T Read(ref Utf8JsonReader reader, JsonUse use)
@@ -56,15 +81,21 @@ internal sealed class CollectionCodec<T, TItem>(
             return default!;
         }
 
-        Expect(reader, _entry is null ? JsonTokenType.StartArray : JsonTokenType.StartObject);
         List<TItem> all = [];
-        while (reader.Read() && reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
+        string? mark = EnterItems(ref reader);
+        while (reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
         {
             all.Add(item.Read(ref reader, use));
+            _ = reader.Read();
         }
 
-        T value = create(all);
-        return isOrdered || use != JsonUse.State || items(value)!.Count() == all.Count
+        if (mark is not null && reader.Read())
+        {
+            Expect(reader, JsonTokenType.EndObject);
+        }
+
+        T value = Comparers is null ? create(all) : Comparers.Create(all, mark);
+        return isOrdered || use is not (JsonUse.State or JsonUse.Value) || items(value)!.Count() == all.Count
             ? value
             : throw new JsonException("Two of its items are now equal, so one would be lost.");
     }
@@ -76,9 +107,10 @@ internal sealed class CollectionCodec<T, TItem>(
             return value;
         }
 
-        return typeof(T).IsInterface || isRestorable(value)
-            ? create([.. all.Select(each => item.Copy(each, Deeper(depth)))])
+        List<TItem> copies = typeof(T).IsInterface || isRestorable(value)
+            ? [.. all.Select(each => item.Copy(each, Deeper(depth)))]
             : throw new InvalidOperationException($"A {typeof(T)} {Changed}");
+        return Comparers is null ? create(copies) : Comparers.CreateLike(copies, value);
     }
 
     internal override bool IsImmutable(HashSet<object> seen) =>
@@ -92,6 +124,8 @@ internal sealed class CollectionCodec<T, TItem>(
         return shapes.Get(this, _entry is null ? kind : Shape.Map, allowsNull, shape =>
         {
             shape.KeepsOrder = isOrdered;
+            shape.Comparer = Comparers?.Describe(shapes.Use, isDeclared: Undeclared is not null);
+            shape.Twin = Undeclared?.Describe(shapes, allowsNull);
             (shape.Item, shape.Key) = (item.Describe(shapes), _entry?.DescribeKey(shapes) ?? Shape.Any);
         });
     }
@@ -105,6 +139,61 @@ internal sealed class CollectionCodec<T, TItem>(
         }
 
         sink.Writer.WriteNullValue();
+    }
+
+    private string? MarkOf(JsonSink sink, T value)
+    {
+        if (Comparers is null)
+        {
+            return null;
+        }
+
+        // Clients of 0.6.0 read a reply that is declared as an interface, whatever its comparer.
+        string? usual = Comparers.Names.UsualName;
+        string? name = sink.Use == JsonUse.Reply && typeof(T).IsInterface ? usual : Comparers.NameOf(value);
+        if (name is null)
+        {
+            sink.Lose(Unnamed);
+        }
+
+        // No shape is stored with these, and a later release may find another usual comparer.
+        bool isGuessed =
+            sink.Use is JsonUse.Command or JsonUse.Value && Undeclared is null && usual != ComparerNames.Default;
+        bool isMarked = name != usual || isGuessed;
+        sink.HasMarks |= isMarked;
+        return isMarked ? name : null;
+    }
+
+    /// <summary>A retry from another process must have the same bytes.</summary>
+    private IEnumerable<TItem> Sorted(IEnumerable<TItem> all)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        List<(TItem Item, Range Text)> sorted = [];
+        foreach (TItem each in all)
+        {
+            int start = json.WrittenCount;
+            _ = JsonSink.Write(json, item, each, JsonUse.Command, out _, isSortKey: true);
+            sorted.Add((each, start..json.WrittenCount));
+        }
+
+        sorted.Sort((one, other) => json.WrittenSpan[one.Text].SequenceCompareTo(json.WrittenSpan[other.Text]));
+        return sorted.Select(static it => it.Item);
+    }
+
+    /// <summary>Moves to the first item or the end, and returns the comparer that the JSON names, or null.</summary>
+    private string? EnterItems(ref Utf8JsonReader reader)
+    {
+        JsonTokenType start = _entry is null ? JsonTokenType.StartArray : JsonTokenType.StartObject;
+        string? mark = null;
+        if (Comparers is not null && reader.TokenType == JsonTokenType.StartObject && reader.Read()
+            && (mark = ComparerMark.TryRead(ref reader)) is null)
+        {
+            return _entry is not null ? null : throw new JsonException("The JSON has an object instead of an array.");
+        }
+
+        Expect(reader, start);
+        _ = reader.Read();
+        return mark;
     }
 
     private void WriteItems(JsonSink sink, IEnumerable<TItem> all)

@@ -32,6 +32,14 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
 
     internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
     {
+        string? mark = own.Comparer is null ? null : ComparerMark.Unwrap(ref value);
+        ComparerMark.Begin(writer, mark);
+        WriteUnmarked(value, name, own, baseline, peers);
+        ComparerMark.End(writer, mark);
+    }
+
+    private void WriteUnmarked(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
+    {
         foreach (Reader peer in peers)
         {
             if (!Accepts(peer.Shape, own, value))

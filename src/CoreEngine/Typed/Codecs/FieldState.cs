@@ -36,12 +36,13 @@ internal sealed class FieldState<TMachine> : IStateJson
 
         _initial = JsonElement.Parse(json.WrittenSpan, JsonTree.Deep);
         _stored = DescribeStored(isExact: true);
-        (_exactBytes, _formerBytes) = (_stored.ToBytes(), DescribeStored(isExact: false).ToBytes());
+        _exactBytes = _stored.ToBytes();
+        _formerBytes = DescribeStored(isExact: false).ToBytes(hasComparers: false);
         Shape = DescribeHashed();
 
         // 0.6.0 wrote the alphabetically first of an enum value's names.
         string preferred = string.Concat(Shape.Reachable().Keys.Select(static it => it.Preferred));
-        _formerFormat = JsonTree.Hash([.. Shape.ToBytes(), .. Encoding.UTF8.GetBytes(preferred)]);
+        _formerFormat = JsonTree.Hash([.. Shape.ToBytes(hasComparers: false), .. Encoding.UTF8.GetBytes(preferred)]);
 
         // A new member can change the JSON of an equal state, but a new enum name only that of an unnamed number.
         Shape nameless = DescribeHashed();
@@ -51,7 +52,7 @@ internal sealed class FieldState<TMachine> : IStateJson
             choice.Numbering = $"{choice.IsFlags} {choice.Numbering is ""} {choice.Preferred}";
         }
 
-        _format = JsonTree.Hash(nameless.ToBytes());
+        _format = JsonTree.Hash(nameless.ToBytes(hasComparers: false));
     }
 
     public Shape Shape { get; }
@@ -98,7 +99,7 @@ internal sealed class FieldState<TMachine> : IStateJson
         {
             ReadOnlySpan<byte> stored = json;
             json = Form.ToJson(stored);
-            if (migrations is not [] || !IsOwn(shape))
+            if (migrations is not [] || !shape.AsSpan().SequenceEqual(_exactBytes))
             {
                 json = StateJson.Adapt(
                     json, shape, _stored, _initial, migrations, Form.Reads is not null, !json.SequenceEqual(stored));

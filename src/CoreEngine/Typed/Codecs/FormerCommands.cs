@@ -13,7 +13,7 @@ internal sealed class FormerCommands(Shape stored, Shape own)
     /// <returns>Null if this release reads all its commands as they were meant.</returns>
     internal static FormerCommands? Of(byte[] writer, Shape own) =>
         Shape.Parse(writer) is { MayBeOfJsonContext: false } stored && own.PairWith(stored).Any(static it =>
-            it.Own.Kind != it.Other.Kind || ChangedDefaults(it.Other, it.Own).Any())
+            it.Own.Kind != it.Other.Kind || ChangedDefaults(it.Other, it.Own).Any() || MeansDefault(it.Other, it.Own))
             ? new(stored, own)
             : null;
 
@@ -37,8 +37,24 @@ internal sealed class FormerCommands(Shape stored, Shape own)
         stored.Members.Where(it => it.Value.Initial is not null
             && own.Members.GetValueOrDefault(it.Key) is { IsComputed: false } ours && ours.Initial != it.Value.Initial);
 
-    /// <summary>Adds the members that were left out because they had a default which this release lacks.</summary>
+    /// <summary>Whether the other release left a default comparer unmarked where this one would guess another. This
+    /// one marks its own collections there.</summary>
+    private static bool MeansDefault(Shape stored, Shape own) =>
+        own.Comparer is { IsGuessed: true } && stored.Comparer?.Name == ComparerNames.Default;
+
     private static void Write(Utf8JsonWriter writer, ref JsonCursor value, Shape stored, Shape own)
+    {
+        string? found = own.IsCollection && ComparerMark.TryEnter(ref value, out string? name) ? name : null;
+        string? mark = own.Comparer is null || value.Kind == JsonValueKind.Null ? null
+            : found ?? (MeansDefault(stored, own) ? ComparerNames.Default : null);
+        ComparerMark.Begin(writer, mark);
+        WriteUnmarked(writer, ref value, stored, own);
+        ComparerMark.End(writer, mark);
+        ComparerMark.Leave(ref value, found);
+    }
+
+    /// <summary>Adds the members that were left out because they had a default which this release lacks.</summary>
+    private static void WriteUnmarked(Utf8JsonWriter writer, ref JsonCursor value, Shape stored, Shape own)
     {
         if (value.Kind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map)
         {

@@ -63,6 +63,15 @@ internal sealed class ItemMigration(string[] path, Func<JsonNode?, JsonNode?> mi
 
     private void Write(Utf8JsonWriter writer, ref JsonCursor value, int depth)
     {
+        _ = ComparerMark.TryEnter(ref value, out string? mark);
+        ComparerMark.Begin(writer, mark);
+        WriteUnmarked(writer, ref value, depth);
+        ComparerMark.End(writer, mark);
+        ComparerMark.Leave(ref value, mark);
+    }
+
+    private void WriteUnmarked(Utf8JsonWriter writer, ref JsonCursor value, int depth)
+    {
         if (value.Kind == JsonValueKind.Null)
         {
             writer.WriteNullValue();

@@ -29,6 +29,12 @@ internal sealed class JsonSink
 
     internal bool HasLoss => _loss is not null;
 
+    /// <summary>The JSON has a <see cref="ComparerMark"/>.</summary>
+    internal bool HasMarks { get; set; }
+
+    /// <summary>The JSON only orders the items of a collection.</summary>
+    internal bool IsSortKey { get; private set; }
+
     /// <summary>The member that is being written, for messages.</summary>
     internal string Member { get; set; } = "";
 
@@ -36,17 +42,23 @@ internal sealed class JsonSink
     internal static int DepthMaxOf(JsonUse use) => use == JsonUse.State ? 256 : 64;
 
     /// <returns>What the JSON lacks, with the remedy, or null.</returns>
-    internal static string? Write<T>(IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use)
+    internal static string? Write<T>(IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use) =>
+        Write(output, codec, value, use, out _);
+
+    internal static string? Write<T>(
+        IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, out bool hasMarks, bool isSortKey = false)
     {
         JsonSink sink = _unused ?? new();
         _unused = null;
         (sink.Use, sink.Member, sink._loss) = (use, "The value", null);
+        (sink.HasMarks, sink.IsSortKey) = (false, isSortKey);
         sink.Writer.Reset(output);
         codec.Write(sink, value);
         sink.Writer.Flush();
         sink.Writer.Reset(Idle);
         sink._seen = null;
         _unused = sink;
+        hasMarks = sink.HasMarks;
         return sink._loss;
     }
 

@@ -66,7 +66,16 @@ internal sealed class JsonTree(CancellationToken cancellationToken = default)
         return Hash(ref value, shape);
     }
 
+    /// <summary>Two releases may mark different collections of an equal state, so marks do not count.</summary>
     private ulong Hash(ref JsonCursor value, Shape shape)
+    {
+        string? mark = shape.Comparer is not null && ComparerMark.TryEnter(ref value, out string? name) ? name : null;
+        ulong hash = HashUnmarked(ref value, shape);
+        ComparerMark.Leave(ref value, mark);
+        return hash;
+    }
+
+    private ulong HashUnmarked(ref JsonCursor value, Shape shape)
     {
         cancellationToken.ThrowIfCancellationRequested();
         ulong hash = 0;

@@ -78,6 +78,13 @@ internal sealed class KindCheck
 
     private void Walk(ref JsonCursor value, Shape stored, Shape own)
     {
+        string? mark = own.IsCollection && ComparerMark.TryEnter(ref value, out string? name) ? name : null;
+        WalkUnmarked(ref value, stored, own);
+        ComparerMark.Leave(ref value, mark);
+    }
+
+    private void WalkUnmarked(ref JsonCursor value, Shape stored, Shape own)
+    {
         if (stored.Kind == Shape.Opaque || own.Kind == Shape.Opaque)
         {
             _ = value.Take();

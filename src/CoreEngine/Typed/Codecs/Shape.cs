@@ -27,6 +27,10 @@ internal sealed class Shape(string kind)
     private const byte Version = 1;
     private const byte ExactVersion = 2;
 
+    private static readonly EqualityComparer<Shape> Twins = EqualityComparer<Shape>.Create(
+        static (one, other) => (one?.Twin ?? one) == (other?.Twin ?? other),
+        static it => (it.Twin ?? it).GetHashCode());
+
     internal static Shape Any { get; } = new(Opaque) { IsNullable = true };
 
     internal string Kind => kind;
@@ -70,6 +74,12 @@ internal sealed class Shape(string kind)
     /// <summary>The same for an enum of this release, even if it is written as names. This is not stored.</summary>
     internal string? OwnNumbering { get; set; }
 
+    /// <summary>For a collection with a comparer. Null in a shape of 0.6.0 or earlier.</summary>
+    internal ShapeComparer? Comparer { get; set; }
+
+    /// <summary>A shape that differs only in what is not stored. The bytes have one for both, as in 0.6.0.</summary>
+    internal Shape? Twin { get; set; }
+
     internal Shape Item { get => field ?? Any; set; }
 
     internal Shape Key { get => field ?? Any; set; }
@@ -111,7 +121,8 @@ internal sealed class Shape(string kind)
     }
 
     /// <param name="hasNumbering">False gives the bytes of releases up to 0.5.0.</param>
-    internal byte[] ToBytes(bool hasNumbering = true)
+    /// <param name="hasComparers">False gives those of 0.6.0.</param>
+    internal byte[] ToBytes(bool hasNumbering = true, bool hasComparers = true)
     {
         OrderedDictionary<Shape, int> all = Reachable();
         using var bytes = new MemoryStream();
@@ -132,7 +143,8 @@ internal sealed class Shape(string kind)
 
         foreach (Shape shape in all.Keys)
         {
-            writer.Write(shape.Kind == Choice && hasNumbering ? shape.Numbering : shape.Discriminator);
+            string? comparer = hasNumbering && hasComparers ? shape.Comparer?.Text : null;
+            writer.Write(comparer ?? (shape.Kind == Choice && hasNumbering ? shape.Numbering : shape.Discriminator));
             shape.WriteParts(writer, all);
         }
 
@@ -142,7 +154,7 @@ internal sealed class Shape(string kind)
     /// <summary>Numbers this shape and all that it contains.</summary>
     internal OrderedDictionary<Shape, int> Reachable()
     {
-        OrderedDictionary<Shape, int> all = new() { [this] = 0 };
+        OrderedDictionary<Shape, int> all = new(Twins) { [this] = 0 };
         for (int next = 0; next < all.Count; next++)
         {
             Shape at = all.GetAt(next).Key;
@@ -223,7 +235,8 @@ internal sealed class Shape(string kind)
     {
         Shape Next() => all[reader.Read7BitEncodedInt()];
         (string text, Item, Key) = (reader.ReadString(), Next(), Next());
-        (Numbering, Discriminator) = kind == Choice ? (text, "") : ("", text);
+        Comparer = IsCollection ? ShapeComparer.Parse(text) : null;
+        (Numbering, Discriminator) = kind == Choice ? (text, "") : ("", Comparer is null ? text : "");
         for (int count = reader.Read7BitEncodedInt(); count > 0; count--)
         {
             Members.Add(reader.ReadString(), new(Next(), reader.ReadBoolean(), reader.ReadBoolean())

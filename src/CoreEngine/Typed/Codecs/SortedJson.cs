@@ -18,6 +18,21 @@ internal static class SortedJson
 
     private static void Write(Utf8JsonWriter writer, ReadOnlySpan<byte> json, Shape shape)
     {
+        if (shape.Comparer is not null && new JsonCursor(json) is var value
+            && ComparerMark.TryEnter(ref value, out string? mark))
+        {
+            ComparerMark.Begin(writer, mark);
+            WriteUnmarked(writer, value.Take(), shape);
+            ComparerMark.End(writer, mark);
+        }
+        else
+        {
+            WriteUnmarked(writer, json, shape);
+        }
+    }
+
+    private static void WriteUnmarked(Utf8JsonWriter writer, ReadOnlySpan<byte> json, Shape shape)
+    {
         var value = new JsonCursor(json);
         if (value.Kind == JsonValueKind.Object && shape.Kind != Shape.Opaque)
         {

@@ -120,6 +120,19 @@ internal static class StateJson
         /// <param name="former">The same for the release that wrote the JSON.</param>
         internal void Write(ref JsonCursor value, Shape own, Shape stored, JsonElement initial, JsonElement? former)
         {
+            string? found = (own.Comparer ?? stored.Comparer) is not null && own.IsCollection
+                && ComparerMark.TryEnter(ref value, out string? name) ? name : null;
+            string? mark = own.Comparer is null || value.Kind == JsonValueKind.Null ? null
+                : found ?? own.Comparer.MarkFor(stored.Comparer, _path);
+            ComparerMark.Begin(writer, mark);
+            WriteUnmarked(ref value, own, stored, initial, former);
+            ComparerMark.End(writer, mark);
+            ComparerMark.Leave(ref value, found);
+        }
+
+        private void WriteUnmarked(
+            ref JsonCursor value, Shape own, Shape stored, JsonElement initial, JsonElement? former)
+        {
             if (value.Kind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map
                 && value.CaseIn(own) is { } actual)
             {

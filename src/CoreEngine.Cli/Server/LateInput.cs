@@ -1,5 +1,8 @@
 using System;
+using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Cli.Sockets;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Cli.Server;
 
@@ -27,10 +30,33 @@ internal sealed class LateInput(PauseWatch pauses, LoopSocket socket, ClientPipe
     /// </summary>
     private long _bytes;
 
+    /// <summary>Watches for a pause that is longer than the proposal timeout.</summary>
+    /// <returns>The watch, and its checks, which run with the engine's until either stops.</returns>
+    internal static (PauseWatch Pauses, Task Checks) Watch(Engine engine, Action onPause, CancellationToken stop)
+    {
+        Housekeeping housekeeping = engine.Host.Housekeeping;
+        long gapMsMax = long.Max((long)engine.ProposalTimeout.TotalMilliseconds, 3 * Housekeeping.PeriodMs);
+        var watch = new PauseWatch(
+            Environment.TickCount64, gapMs => gapMs > gapMsMax && !housekeeping.IsStopped, _ => onPause());
+        return (watch, RunAsync());
+
+        async Task RunAsync()
+        {
+            Task watching = housekeeping.UntilAsync(CheckAndContinue, stop);
+            await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        bool CheckAndContinue()
+        {
+            _ = watch.Check(Environment.TickCount64);
+            return false;
+        }
+    }
+
     /// <summary>Marks the waiting input as late, if there has been a pause since the last call.</summary>
     internal void Notice()
     {
-        long endMs = pauses.Check();
+        long endMs = pauses.Check(Environment.TickCount64);
         if (endMs != _pauseEndMs && !socket.IsClosed)
         {
             _pauseEndMs = endMs;

@@ -9,6 +9,7 @@ using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Cli.Server;
 
@@ -58,15 +59,17 @@ internal sealed class RespServer : IAsyncDisposable
         _loop = new SocketLoop(isPortable, calls.Submit, error => state.LogFailure("serving clients", error));
         _parts = new ColdPool<SessionParts>(
             () => new SessionParts(state, _loop, calls), static parts => parts.TryReset(), PartsKeptMax);
-        _pauses = new PauseWatch(
-            state.Engine.Host, () => _loop.Post(_ => ForEachSession(static session => session.NoticePause()), null));
+        (_pauses, Task checks) = LateInput.Watch(
+            state.Engine.Host,
+            () => _loop.Post(_ => ForEachSession(static session => session.NoticePause()), null),
+            _stopTicking.Token);
 
         // No command waits for the level. It only keeps releases that would misread the log from opening it.
         state.Group.Runtime.Inbox.Post(
             () => state.Group.Runtime.Driver.RequestLevel(FeatureLevels.Releases), static _ => { });
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
-            _pauses.RunAsync(_stopTicking.Token),
+            checks,
             ExpiryTicker.RunAsync(state, _stopTicking.Token),
             LockCommands.ExpireSessionsAsync(state, _stopTicking.Token));
     }

@@ -11,6 +11,7 @@ using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Sockets;
 using CoreEngine.IO.Pools;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Cli.Server;
 

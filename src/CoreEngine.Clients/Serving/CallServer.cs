@@ -31,7 +31,7 @@ internal sealed class CallServer : ICallServer, IDisposable
     private readonly Dictionary<string, IServedService> _services;
     private readonly ServiceMonitor _monitor;
     private readonly CallTelemetry _telemetry;
-    private readonly PauseWatch _pauses = new(MonotonicClock.Now);
+    private readonly LateCalls _lateCalls = new(MonotonicClock.Now);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<long, ClientSession> _sessions = new();
     private long _lastSession;
@@ -73,7 +73,7 @@ internal sealed class CallServer : ICallServer, IDisposable
         if (call.Command is not null)
         {
             long readNs = call.ReceivedNs;
-            call.ReceivedNs = _pauses.EarliestArrivalNs(readNs);
+            call.ReceivedNs = _lateCalls.EarliestArrivalNs(readNs);
             if (call.ReceivedNs < readNs && DeadlineNs(call) <= readNs)
             {
                 return Decline(call, "it was paused, so the call may be past its deadline. Repeat it");
@@ -91,7 +91,7 @@ internal sealed class CallServer : ICallServer, IDisposable
 
     public void Dispose()
     {
-        _pauses.Dispose();
+        _lateCalls.Dispose();
         _telemetry.Dispose();
         _stopping.Dispose();
     }

@@ -50,7 +50,7 @@ public sealed class PauseTests
     [SimulatedFact]
     public async Task A_pause_that_the_timer_notices_lasts_through_a_further_stall()
     {
-        using var watch = new PauseWatch(Now);
+        using var watch = new LateCalls(Now);
         await Ambient.Delay(500);
         _pausedNs += 13 * SecondNs;
         await Ambient.Delay(750);
@@ -64,7 +64,7 @@ public sealed class PauseTests
     [SimulatedFact]
     public async Task Neither_idleness_nor_a_short_stall_is_a_pause()
     {
-        using var watch = new PauseWatch(Now);
+        using var watch = new LateCalls(Now);
         await Ambient.Delay(60_900);
         _pausedNs += 2 * SecondNs;
         Assert.Equal(0, AgeNs(watch));
@@ -72,7 +72,7 @@ public sealed class PauseTests
 
     private long Now() => MonotonicClock.Now() + _pausedNs;
 
-    private long AgeNs(PauseWatch watch)
+    private long AgeNs(LateCalls watch)
     {
         long nowNs = Now();
         return nowNs - watch.EarliestArrivalNs(nowNs);

@@ -1,16 +1,18 @@
 using System;
 using System.Threading;
 using CoreEngine.IO;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Clients.Serving;
 
-/// <summary>Notices that this process stood still, so that calls may have waited in its sockets. Thread-safe.</summary>
+/// <summary>Dates the calls that may have waited through a pause of the process. Thread-safe.</summary>
 /// <remarks>It has a timer of its own, because Kestrel's heartbeat reaches only the connections that were accepted.
 /// </remarks>
-internal sealed class PauseWatch : IDisposable
+internal sealed class LateCalls : IDisposable
 {
     /// <summary>One tick, and three seconds that a busy machine may cost.</summary>
-    private const long GapNsMax = 4_000_000_000;
+    private const long GapMsMax = 4000;
+    private const long NsPerMs = 1_000_000;
 
     /// <summary>The sockets are read within this many turns after a pause. A further stall does not use them up.
     /// </summary>
@@ -21,13 +23,13 @@ internal sealed class PauseWatch : IDisposable
 
     private readonly Lock _gate = new();
     private readonly ITimer _timer;
-    private long _ranAtNs;
+    private readonly PauseWatch _pauses;
     private long _pausedAtNs;
     private int _turnsLeft;
 
-    internal PauseWatch(Func<long> clockNs)
+    internal LateCalls(Func<long> clockNs)
     {
-        _ranAtNs = clockNs();
+        _pauses = new(clockNs() / NsPerMs, static gapMs => gapMs > GapMsMax, OnPause);
         _timer = Ambient.Time.CreateTimer(_ => OnTimer(clockNs()), null, Timeout.InfiniteTimeSpan, Tick);
         _ = _timer.Change(Tick, Tick);
     }
@@ -39,7 +41,7 @@ internal sealed class PauseWatch : IDisposable
     {
         lock (_gate)
         {
-            Notice(readNs);
+            _ = _pauses.Check(readNs / NsPerMs);
             return _turnsLeft > 0 ? long.Min(_pausedAtNs, readNs) : readNs;
         }
     }
@@ -54,19 +56,14 @@ internal sealed class PauseWatch : IDisposable
                 _ = _timer.Change(_turnsLeft > 0 ? Turn : Tick, Tick);
             }
 
-            Notice(nowNs);
+            _ = _pauses.Check(nowNs / NsPerMs);
         }
     }
 
     /// <summary>Whichever runs first after a pause notices it: a call or the timer.</summary>
-    private void Notice(long nowNs)
+    private void OnPause(long beganAtMs)
     {
-        if (nowNs - _ranAtNs > GapNsMax)
-        {
-            (_pausedAtNs, _turnsLeft) = (_turnsLeft > 0 ? _pausedAtNs : _ranAtNs, Turns);
-            _ = _timer.Change(Turn, Tick);
-        }
-
-        _ranAtNs = long.Max(_ranAtNs, nowNs);
+        (_pausedAtNs, _turnsLeft) = (_turnsLeft > 0 ? _pausedAtNs : beganAtMs * NsPerMs, Turns);
+        _ = _timer.Change(Turn, Tick);
     }
 }

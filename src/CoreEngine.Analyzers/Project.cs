@@ -30,10 +30,10 @@ internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProv
     internal bool Declares(ISymbol? symbol) => compilation.Assembly.Is(symbol?.ContainingAssembly);
 
     /// <summary>Whether a type is from another project or a package, and not the framework's or the engine's.</summary>
+    /// <remarks>The namespace does not tell: the package Ulid declares System.Ulid.</remarks>
     internal bool IsLibrary(ITypeSymbol type) =>
         type is INamedTypeSymbol { TypeKind: not TypeKind.Error, ContainingAssembly.Name: var assembly }
-        && !Declares(type) && !type.IsIn("System") && !type.IsIn("Microsoft")
-        && assembly.Split('.')[0] is not "CoreEngine";
+        && !Declares(type) && assembly.Split('.')[0] is not ("System" or "Microsoft" or "CoreEngine");
 
     /// <summary>The types among which the subclasses of this one are searched.</summary>
     internal IEnumerable<INamedTypeSymbol> TypesNear(ITypeSymbol type) =>

@@ -83,15 +83,17 @@ public sealed class StoredTypeAnalyzer : DiagnosticAnalyzer
         foreach (StoredField field in all.Where(it =>
             level.Is(it.Field.ContainingType) && !known.Contains(it.Field.Name) && !it.IsStackTrace))
         {
-            string? reason = !Scalars.IsBuiltIn(field.Type) ? $"its type '{field.Type}' is no single value"
-                : Code.GivenName(field.Field, field.Declared, field.Parameter) is { } given
-                    && given != field.Declared.Name ? "it has another stored name"
-                : all.Any(it => it != field && (it.Name is "" || it.Name == field.Name)) ? "its stored name is taken"
-                : null;
-            if (reason is not null)
+            if (FindObstacle(field, all) is { } reason)
             {
                 yield return (field.Declared, $"another source generator adds its field, and {reason}. {Remedy}");
             }
         }
     }
+
+    private static string? FindObstacle(StoredField field, StoredField[] all) =>
+        !Scalars.IsBuiltIn(field.Type) ? $"its type '{field.Type}' is no single value"
+        : Code.GivenName(field.Field, field.Declared, field.Parameter) is { } given && given != field.Declared.Name
+            ? "it has another stored name"
+        : all.Any(it => it != field && (it.Name is "" || it.Name == field.Name)) ? "its stored name is taken"
+        : null;
 }

@@ -88,6 +88,17 @@ public sealed class LibraryTypeTests
     }
 
     [Fact]
+    public void A_package_may_use_the_namespace_System_and_an_explicit_layout()
+    {
+        using Release release = new(
+            "using System.Runtime.InteropServices; namespace System; [StructLayout(LayoutKind.Explicit, Size = 2)] "
+            + "public struct Id() { [FieldOffset(0)] byte _low = 1; [FieldOffset(1)] byte _high = 2; }",
+            Root("Id", "new()"));
+
+        Assert.Equal("""{"It":{"Low":1,"High":2}}""", release.WriteSample());
+    }
+
+    [Fact]
     public void A_cached_hash_code_is_left_out()
     {
         using Release release = new(

@@ -31,7 +31,8 @@ public sealed partial class PackageTypeTests
     [InlineData("""{"b":1.50, "a":[1e400,-0],"b":"\u00e9\ud800","$type":"x"}""")]
     [InlineData("null")]
     [InlineData("\"\"")]
-    [InlineData("[1, /* why */ 2,]")]
+    [InlineData("[\r\n\t\"größe \\\\ \\n\"]")]
+    [InlineData("[1, /* why\a */ 2,]")]
     public void A_JsonElement_keeps_its_text(string text)
     {
         JsonElement given =
@@ -52,6 +53,7 @@ public sealed partial class PackageTypeTests
 
         Assert.Equal(JsonValueKind.Undefined, Copy(json, default(JsonElement))?.ValueKind);
         Assert.Null(Copy(json, null));
+        Assert.Equal("\"[\\\"é\\\"]\"", Release.Write(json, JsonElement.Parse("[\"é\"]")));
         Assert.Matches("disposed", Assert.Throws<ArgumentException>(() => Copy(json, disposed)).Message);
         Assert.Matches("levels", Assert.Throws<ArgumentException>(() => Copy(json, deep)).Message);
         _ = Assert.Throws<JsonException>(() => json.Deserialize("\"{\""u8));

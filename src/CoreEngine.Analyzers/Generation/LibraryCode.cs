@@ -33,7 +33,8 @@ internal sealed class LibraryCode
 
     /// <summary>A hash code differs between processes, so a stored one would be wrong.</summary>
     internal bool IsCache(StoredField field) =>
-        IsFilledOnlyBy(field, static it => it.Symbol is { Name: "GetHashCode" or "ToString", IsOverride: true });
+        field.Type.WithoutNullable()!.SpecialType is >= SpecialType.System_Boolean and <= SpecialType.System_String
+        && IsFilledOnlyBy(field, static it => it.Symbol is { Name: "GetHashCode" or "ToString", IsOverride: true });
 
     /// <returns>Why a stored value of the field could differ between replicas, or null.</returns>
     internal string? FindObstacle(StoredField field)
@@ -91,9 +92,10 @@ internal sealed class LibraryCode
         CompiledMethod[] writers = [.. _methods.Where(it => Fills(it, field))];
         return writers.Length > 0 && field.Field.DeclaredAccessibility == Accessibility.Private
             && writers.All(Reached(isReader).Contains)
-            && writers.All(it => isReader(it) || it.Symbol.DeclaredAccessibility == Accessibility.Private)
-            && !writers.Any(Reached(it => it.Symbol.DeclaredAccessibility != Accessibility.Private && !isReader(it),
-                except: isReader).Contains);
+            && !writers.Any(Reached(IsOtherEntry, except: isReader).Contains);
+
+        bool IsOtherEntry(CompiledMethod it) =>
+            !isReader(it) && (it.IsConstructor || it.Symbol.DeclaredAccessibility != Accessibility.Private);
     }
 
     /// <summary>Some methods, and those of the type that they call.</summary>

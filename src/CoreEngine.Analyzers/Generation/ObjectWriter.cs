@@ -102,7 +102,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
     internal string? FindObstacle(ITypeSymbol type)
     {
         if (type is not INamedTypeSymbol { TypeKind: not TypeKind.Delegate, IsRefLikeType: false } named
-            || type.IsIn("System") || type.IsIn("Microsoft") || type.Attribute("InlineArray") is not null
+            || type.Attribute("InlineArray") is not null
             || !(unit.Project.Declares(type) || unit.Project.IsLibrary(type)))
         {
             return $"'{type}' is not a supported type. Use "
@@ -158,15 +158,11 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         string access = $"{Accessor(field.Field)}({(owner.Type.IsValueType ? "ref " : "")}it)";
         if (!isMachine && field.IsExtensionData)
         {
-            string empty = field.Field.NullableAnnotation == NullableAnnotation.Annotated ? "" : " ?? new()";
-            codecs.AddStatement($"{Code.Model}.AddExtensionData<{named.Type}>({named.Codec}, static it => {access}, "
-                + $"static (it, value) => {{ {access} = value{empty}; return it; }});");
+            AddExtensionData(named, field, access);
             return;
         }
 
-        bool isConverted = JsonFormat.ConverterOf(json?.MemberOf(field)) is not null
-            && field.Type.WithoutNullable()!.TypeKind == TypeKind.Enum;
-        string value = codecs.Of(field.Type, isConverted ? json!.MemberOf(field) : field.Declared);
+        string value = CodecOf(field, json);
         string? initial = isMachine || value is "null" ? null
             : unit.Project.Declares(field.Field) ? codecs.Initializers.InitialOf(field, owner.Type, value)
             : library.InitialOf(field);
@@ -176,6 +172,20 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         {
             codecs.AddStatement($"{Code.Model}.Derive({owner.Codec}, {Code.Of(field.Name)}, {derivation});");
         }
+    }
+
+    private void AddExtensionData((string Type, string Codec) owner, StoredField field, string access)
+    {
+        string empty = field.Field.NullableAnnotation == NullableAnnotation.Annotated ? "" : " ?? new()";
+        codecs.AddStatement($"{Code.Model}.AddExtensionData<{owner.Type}>({owner.Codec}, static it => {access}, "
+            + $"static (it, value) => {{ {access} = value{empty}; return it; }});");
+    }
+
+    private string CodecOf(StoredField field, JsonFormat? json)
+    {
+        bool isConverted = JsonFormat.ConverterOf(json?.MemberOf(field)) is not null
+            && field.Type.WithoutNullable()!.TypeKind == TypeKind.Enum;
+        return codecs.Of(field.Type, isConverted ? json!.MemberOf(field) : field.Declared);
     }
 
     private string Creation(INamedTypeSymbol type, StoredField[] fields)

@@ -1,6 +1,8 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Net;
 using System.Numerics;
 using System.Runtime.InteropServices;
@@ -57,6 +59,9 @@ internal static class TextCodecs
 /// <remarks>As nested JSON, it would be sorted, hashed without its order, and searched for discriminators.</remarks>
 internal sealed class JsonElementCodec : Codec<JsonElement>
 {
+    private static readonly SearchValues<byte> Controls =
+        SearchValues.Create([.. Enumerable.Range(0, ' ').Except(['\t', '\n', '\r']).Select(static it => (byte)it)]);
+
     private static JsonDocumentOptions Lenient =>
         JsonTree.Deep with { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
 
@@ -83,9 +88,10 @@ internal sealed class JsonElementCodec : Codec<JsonElement>
         if (!Utf8.IsValid(text))
         {
             sink.Lose("has JSON that is not valid UTF-8.");
+            text = [];
         }
 
-        sink.Writer.WriteStringValue(text);
+        WriteQuoted(sink.Writer, text);
     }
 
     internal override JsonElement Read(ref Utf8JsonReader reader, JsonUse use)
@@ -106,4 +112,33 @@ internal sealed class JsonElementCodec : Codec<JsonElement>
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         shapes.Get(this, nameof(JsonElement), allowsNull, static _ => { });
+
+    /// <summary>The writer would take six bytes for each quote, and so double the size of most JSON.</summary>
+    private static void WriteQuoted(Utf8JsonWriter writer, ReadOnlySpan<byte> text)
+    {
+        // Only a comment can have a control character.
+        if (text.ContainsAny(Controls))
+        {
+            writer.WriteStringValue(text);
+            return;
+        }
+
+        byte[] quoted = ArrayPool<byte>.Shared.Rent((2 * text.Length) + 2);
+        int length = 0;
+        quoted[length++] = (byte)'"';
+        foreach (byte next in text)
+        {
+            int escape = next is < (byte)' ' or (byte)'"' or (byte)'\\' ? "\"\\\n\r\t"u8.IndexOf(next) : -1;
+            if (escape >= 0)
+            {
+                quoted[length++] = (byte)'\\';
+            }
+
+            quoted[length++] = escape < 0 ? next : "\"\\nrt"u8[escape];
+        }
+
+        quoted[length++] = (byte)'"';
+        writer.WriteRawValue(quoted.AsSpan(0, length), skipInputValidation: true);
+        ArrayPool<byte>.Shared.Return(quoted);
+    }
 }

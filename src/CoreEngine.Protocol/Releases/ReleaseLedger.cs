@@ -209,7 +209,8 @@ internal sealed class ReleaseLedger
         var target = new ByteBuffer();
         ReadOnlySpan<ulong> fields =
         [
-            Format, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter,
+            Format, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt,
+            RepliesKeptAfter,
         ];
         foreach (ulong field in fields)
         {

@@ -316,12 +316,14 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     private bool AcceptsSecret() =>
         _group.Options.Protocol.TrustsPeers || _ledger.SupportsSecrets(_runtime.Snapshots.Signed!.Signers);
 
+    private bool Counts(ReleaseEntry entry, uint proposer) => _ledger.Accepts(entry)
+        && (entry.Action != ReleaseAction.SetSecret || AcceptsSecret())
+        && (entry.Replica == proposer || MayAnyonePropose(entry));
+
     /// <returns>False if the replica has paused or stopped, and must not apply the entry.</returns>
     private bool TryExecute(in Entry record, ulong index, ulong term)
     {
-        if (ReleaseEntry.Read(record.Payload) is not { } entry || !_ledger.Accepts(entry)
-            || (entry.Action == ReleaseAction.SetSecret && !AcceptsSecret())
-            || (entry.Replica != record.Origin.Replica && !MayAnyonePropose(entry)))
+        if (ReleaseEntry.Read(record.Payload) is not { } entry || !Counts(entry, record.Origin.Replica))
         {
             return true;
         }

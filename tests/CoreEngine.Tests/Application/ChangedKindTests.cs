@@ -2,12 +2,12 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
@@ -34,6 +34,7 @@ public sealed partial class ChangedKindTests
     }
 
     [Flags]
+    [SuppressMessage("Design", "CA1069", Justification = "an alias precedes its value")]
     internal enum Rights
     {
         Basic = Read,

@@ -54,6 +54,9 @@ internal sealed class KindCheck
     internal static bool HasRepeats(ReadOnlySpan<byte> array) =>
         PartsOf(array) is var items && items.DistinctBy(static it => it.GetRawText()).Count() < items.Count;
 
+    private static bool GainsOrder(Shape stored, Shape own) =>
+        own.KeepsOrder && stored is { Kind: Shape.Set } or { Kind: Shape.Map, IsExact: true, KeepsOrder: false };
+
     /// <summary>The items of an array, or the names of an object.</summary>
     private static List<JsonElement> PartsOf(ReadOnlySpan<byte> json)
     {
@@ -151,12 +154,11 @@ internal sealed class KindCheck
     /// <summary>A command's items have the same order on every replica, and are only enumerated.</summary>
     private void CheckOrder(JsonCursor value, Shape stored, Shape own)
     {
-        bool wasUnordered = stored.Kind == Shape.Set || stored is { Kind: Shape.Map, IsExact: true, KeepsOrder: false };
         if (stored.Kind == Shape.List && own.Kind == Shape.Set && value.Take() is var list && HasRepeats(list))
         {
             Add(list, "has equal items, and is now a set");
         }
-        else if (_source == Source.Snapshot && wasUnordered && own.KeepsOrder && value.Take() is var set
+        else if (_source == Source.Snapshot && GainsOrder(stored, own) && value.Take() is var set
             && !IsAscending(PartsOf(set)))
         {
             Add(set, "was stored without an order, and now has one. Its items must be in ascending order");

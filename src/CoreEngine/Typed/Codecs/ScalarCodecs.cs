@@ -51,10 +51,13 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
         }
 
         T value = _converter.Read(ref reader, typeof(T), _options)!;
-        LocalTimeConverter.RequireOffset<T>(reader);
         if (typeof(T) == typeof(decimal) && value is decimal number)
         {
             Numbers.RequireExact(number, reader, use);
+        }
+        else if (typeof(T).IsValueType)
+        {
+            LocalTimeConverter.RequireOffset<T>(reader);
         }
 
         return value;
@@ -96,8 +99,11 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
         {
             return (T)(object)UriText.Storable(sink, uri);
         }
+        else if (typeof(T).IsValueType)
+        {
+            LocalTimeConverter.CheckZone(sink, value);
+        }
 
-        LocalTimeConverter.CheckZone(sink, value);
         return value;
     }
 }

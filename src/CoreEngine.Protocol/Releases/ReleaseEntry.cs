@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
@@ -41,6 +42,12 @@ internal enum ReleaseAction : byte
 
     /// <summary>No member runs the release whose alarm was skipped at the basis, so that alarm may run again.</summary>
     ResumeAlarm,
+
+    /// <summary>Body: the outcomes of a batch that a replica holds back. Basis: the index of the first.</summary>
+    Confirm,
+
+    /// <summary>The same for outcomes that it may have acknowledged.</summary>
+    Testify,
 }
 
 /// <summary>The payload of session control 7. Builds that do not know it ignore it.</summary>
@@ -58,6 +65,12 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
 
     internal byte[]? Alarm { get; init; }
 
+    internal CommandOutcome[] Outcomes { get; init; } = [];
+
+    /// <summary>Such an entry changes no ledger.</summary>
+    internal static bool HasOutcomes(ReadOnlySpan<byte> payload) =>
+        payload is [(byte)ReleaseAction.Confirm or (byte)ReleaseAction.Testify, ..];
+
     /// <summary>Whether a record is such an entry, valid or not.</summary>
     internal static bool IsIn(ReadOnlySpan<byte> record, out Entry entry)
     {
@@ -71,7 +84,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
     internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
     {
         var reader = new FieldReader(payload);
-        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.ResumeAlarm);
+        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.Testify);
         var entry = new ReleaseEntry(
             action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
         {
@@ -79,6 +92,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
             Report = action == ReleaseAction.Report ? StateReport.Read(ref reader) : null,
             Secret = action == ReleaseAction.SetSecret ? reader.Fixed(SecretBytes).ToArray() : null,
             Alarm = action == ReleaseAction.EndSkip ? reader.Bytes(SkipLedger.AlarmBytesMax).ToArray() : null,
+            Outcomes = action >= ReleaseAction.Confirm ? ReadOutcomes(ref reader) : [],
         };
         return reader.IsComplete ? entry : null;
     }
@@ -98,7 +112,20 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
             target.Bytes(Alarm);
         }
 
+        if (Action >= ReleaseAction.Confirm)
+        {
+            target.Varint((ulong)Outcomes.Length);
+            target.Raw(MemoryMarshal.AsBytes(Outcomes.AsSpan()));
+        }
+
         return target.Written;
+    }
+
+    private static CommandOutcome[] ReadOutcomes(ref FieldReader reader)
+    {
+        var outcomes = new CommandOutcome[reader.Number(CommandOutcome.Window)];
+        reader.Fixed(outcomes.Length * CommandOutcome.Bytes).CopyTo(MemoryMarshal.AsBytes(outcomes.AsSpan()));
+        return outcomes;
     }
 }
 

@@ -31,6 +31,7 @@ internal sealed class Applier(
     private const int Done = 2;
 
     private readonly BatchProgress _progress = new();
+    private readonly StallClock _stall = new(group);
     private readonly IOffloadingMachine? _offloading = group.Machine as IOffloadingMachine;
     private QueryBatch? _queries;
     private ApplyMemory? _memory;
@@ -41,6 +42,7 @@ internal sealed class Applier(
     /// <summary>The batch's entry count if all its entries are commands without session or key; otherwise 0.</summary>
     private int _plain;
     private bool _repliesWanted;
+    private bool _isHeld;
     private int _state;
     private Exception? _error;
 
@@ -49,9 +51,6 @@ internal sealed class Applier(
     private static ShardContext? _inside;
 
     private bool? _isInline;
-
-    /// <summary>When the state machine was last seen free. Monotonic nanoseconds.</summary>
-    private long? _freeAtNs;
 
     /// <summary>Set once, when the group is assembled.</summary>
     internal ISnapshotGate Snapshots { get; set; } = null!;
@@ -64,6 +63,9 @@ internal sealed class Applier(
 
     /// <summary>Set once, if the state machine is typed.</summary>
     internal ISnapshotSection? Releases { get; set; }
+
+    /// <inheritdoc cref="Releases"/>
+    internal IResultGate? Gate { get; set; }
 
     internal BatchStages Stages { get; set; } = new([]);
 
@@ -86,11 +88,9 @@ internal sealed class Applier(
     /// <summary>The state machine's InlineSafe, as read in the first step.</summary>
     internal bool IsInline => _isInline == true;
 
-    /// <summary>One call has held the state machine for longer than the proposal timeout.</summary>
-    internal bool IsStalled { get; private set; }
+    internal bool IsStalled => _stall.IsStalled;
 
-    /// <summary>When the current call will count as stalled. Monotonic nanoseconds.</summary>
-    internal long StallDeadline { get; private set; } = long.MaxValue;
+    internal long StallDeadline => _stall.Deadline;
 
     /// <summary>Applies and queries what it can now. Returns true if it did work or has more to do.</summary>
     internal bool Step()
@@ -102,7 +102,7 @@ internal sealed class Applier(
 
         if (group.Pause is { } pause)
         {
-            (IsStalled, StallDeadline) = (true, long.MaxValue);
+            _stall.MarkStalled();
             reads.DrainRefused(pause.Refusal, shard.Completions);
             return Volatile.Read(ref _state) == Done && FinishJob();
         }
@@ -113,20 +113,22 @@ internal sealed class Applier(
             return Volatile.Read(ref _state) == Done && FinishJob();
         }
 
-        return IsInline && IsIdle && _offloading?.NeedsWorker != true ? StepInline() : StepOnWorker();
+        return IsInline && IsIdle && !NeedsWorker ? StepInline() : StepOnWorker();
     }
 
-    /// <summary>A worker is running the state machine.</summary>
-    internal bool IsRunning => Volatile.Read(ref _state) == Running;
+    /// <summary>A worker is running the state machine, or the <see cref="Gate"/> holds its batch.</summary>
+    internal bool IsRunning => Volatile.Read(ref _state) == Running || _isHeld;
 
     /// <summary>There is more to apply, and neither a worker nor a snapshot holds the state machine.</summary>
     internal bool HasMore => (group.Pause is null ? Next <= Last || Store is { HasWork: true } : !IsStalled)
-        && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
+        && !IsRunning && !Snapshots.HoldsApply;
 
     /// <summary>Queries run before the batch that was taken, so they must not see a version that it raises.</summary>
     private bool MayQuery => !(IsResuming && HasMore) && _progress.Rise is null;
 
     private bool IsHalted => group.Fault is not null || group.Pause is not null;
+
+    private bool NeedsWorker => _offloading?.NeedsWorker == true || Gate is { MayHold: true };
 
     private bool NeedsReplies => Outcomes is not null || proposals.Pending.Count + proposals.Forwarded > 0;
 
@@ -146,7 +148,7 @@ internal sealed class Applier(
         Store?.Cancel();
         if (Volatile.Read(ref _state) == Done)
         {
-            _state = Idle;
+            (_state, _isHeld) = (Idle, false);
             _queries?.Resume();
             ReturnMemory();
         }
@@ -163,8 +165,7 @@ internal sealed class Applier(
     /// <summary>The batch that is being taken raises the application version.</summary>
     internal void MarkRise(VersionRise rise) => _progress.Rise = rise;
 
-    internal Refusal BusyRefusal() =>
-        group.Pause?.Refusal ?? new(RefusalCode.StateMachineBusy, (ulong)(shard.Now - _freeAtNs!.Value) / 1_000_000);
+    internal Refusal BusyRefusal() => _stall.Refusal;
 
     /// <summary>Runs one job on a worker.</summary>
     public void Execute()
@@ -245,24 +246,10 @@ internal sealed class Applier(
         }
     }
 
-    private void MarkFree()
-    {
-        // The engine's own state machines do not block, and their readers must wait out a long restore.
-        _freeAtNs = shard.Now;
-        IsStalled = false;
-        StallDeadline = group.IsInternal ? long.MaxValue : shard.Now + shard.ProposalTimeoutNs;
-    }
-
     private void RefuseReadsIfStalled()
     {
-        if (_freeAtNs is null || !(IsRunning || Snapshots.HoldsApply))
+        if (_stall.Tick(isBusy: IsRunning || Snapshots.HoldsApply))
         {
-            MarkFree();
-        }
-        else if (shard.Now >= StallDeadline)
-        {
-            IsStalled = true;
-            StallDeadline = long.MaxValue;
             group.Report(LogEvent.ApplicationBlocked, group.WithRunning($"{BusyRefusal()}"));
 
             // A slow query keeps its own caller waiting, and nobody else.
@@ -302,7 +289,7 @@ internal sealed class Applier(
     private bool ApplyInline()
     {
         bool any = false;
-        for (int i = 0; i < BatchesPerTurnMax && !IsHalted && _offloading?.NeedsWorker != true; i++)
+        for (int i = 0; i < BatchesPerTurnMax && !IsHalted && !NeedsWorker; i++)
         {
             ReadOnlySpan<byte> records = NextBatch();
             if (records.IsEmpty)
@@ -338,7 +325,7 @@ internal sealed class Applier(
         }
 
         bool any = state == Done && FinishJob();
-        if (IsHalted)
+        if (IsHalted || _isHeld)
         {
             return any;
         }
@@ -376,16 +363,24 @@ internal sealed class Applier(
 
     private bool FinishJob()
     {
+        _queries?.Resume();
+        bool isReleased = _error is null && _copyLength > 0 && !(_isHeld && IsHalted)
+            && Gate?.TryRelease(_first, _first + (ulong)_count - 1) != false;
+        _isHeld = !isReleased && _error is null && _copyLength > 0 && !IsHalted;
+        if (_isHeld)
+        {
+            return false;
+        }
+
         _state = Idle;
         _offloading?.WorkerReturned();
-        MarkFree();
-        _queries?.Resume();
+        _stall.MarkFree();
         if (_error is not null)
         {
             Fail(_error);
             _error = null;
         }
-        else if (_copyLength > 0)
+        else if (isReleased)
         {
             Finish(_memory!.Copy.AsSpan(0, _copyLength));
         }

@@ -8,7 +8,7 @@ namespace CoreEngine.Context;
 /// or above it can replace that state.</param>
 internal sealed record ApplyPause(ulong Index, ulong SnapshotIndexMin)
 {
-    /// <summary>An operator has asked for a rebuild.</summary>
+    /// <summary>It asks its peers for a snapshot, as an operator or a doubt about its state has decided.</summary>
     internal bool IsRequested { get; init; }
 
     internal Refusal Refusal => new(RefusalCode.ReplicaPaused, Index);

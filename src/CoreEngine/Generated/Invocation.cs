@@ -21,6 +21,8 @@ public abstract class Invocation
     /// <inheritdoc cref="ReplicatedMethod{TArguments, TResult}.FreesMemory"/>
     public abstract bool FreesMemory { get; }
 
+    internal abstract ReplyForm ReplyForm { get; }
+
     internal abstract void WriteCall(JsonSink sink);
 
     internal abstract void Run(object machine, in CommandContext context);

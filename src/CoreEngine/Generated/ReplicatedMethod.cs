@@ -66,6 +66,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     /// <summary>The arguments without the method's name.</summary>
     internal CodecFormat<TArguments> BareArguments { get; }
 
+    private ReplyForm ReplyForm => field ??= new(_replies.Structure);
+
     /// <summary>For generated code, which passes the methods that <see cref="ReplicatedAttribute"/> names.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public ReplicatedMethod<TArguments, TResult> Convert(
@@ -147,6 +149,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         internal ReplicatedMethod<TArguments, TResult> Method => method;
 
         internal TArguments Arguments { get; set; }
+
+        internal override ReplyForm ReplyForm => method.ReplyForm;
 
         internal override void WriteCall(JsonSink sink) => method._calls.Write(sink, Arguments);
 

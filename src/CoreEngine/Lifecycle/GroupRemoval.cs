@@ -65,7 +65,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
             }
 
             recovery.Delete(id);
-            ReplayCheck.Delete(loop.Shard.Options, id);
+            ReplayRecord.Delete(loop.Shard.Options, id);
             CommandMarker.Delete(loop.Shard.Options, id);
             _lastLsn = loop.Shard.Log.StagedEnd;
             loop.Shard.Options.Report(LogEvent.GroupDeleted, $"group {id} is deleted on this replica");

@@ -179,8 +179,7 @@ internal static class GroupOpening
         {
             typed.SeedRandom(context.Options.Group);
             var skipped = new SkippedEntries(context, typed, context.EngineOptions.Memory?.NotesOf(context.Id));
-            var replay = new ReplayCheck(
-                context, isEnabled: context.EngineOptions.HasDirectory && group.Applier.Store is null);
+            var replay = new ReplayRecord(context, isEnabled: context.EngineOptions.HasDirectory);
             stages = stages.Add(new GroupReleases(group, typed, skipped, replay));
         }
 

@@ -26,6 +26,8 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     private readonly ReleaseNegotiation _negotiation;
     private readonly StateComparison _comparison;
     private readonly RebuildRequests _rebuilds;
+    private readonly ResultCheck _results;
+    private readonly RestingSnapshots? _resting;
     private readonly int _version;
     private readonly SkippedEntries _skipped;
     private readonly CommandFaults _faults;
@@ -35,22 +37,26 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
     private ulong _snapshotAfter;
 
-    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine, SkippedEntries skipped, ReplayCheck replay)
+    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine, SkippedEntries skipped, ReplayRecord replay)
     {
         GroupContext group = runtime.Context;
         (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
         _version = machine.Version;
         _skipped = skipped;
-        _faults = new CommandFaults(group, machine, skipped, (index, last, reason) => Pause(index, last, reason));
+        _faults = new CommandFaults(group, machine, skipped, Pause);
         Gate = machine.Attach(
             text => group.Report(LogEvent.CommandFailed, text), _faults.Skips, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _window = new SkipWindow(group, _applier, skipped, _outbox);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose, AcceptsSecret);
-        _comparison = new StateComparison(group, _outbox, replay);
-        var last = new StopSnapshot(group, runtime.Snapshots, machine, _comparison);
-        runtime.DelaysStop = _applier.Store is not null ? null : () => last.DelaysStop(
-            _negotiation.IsAnnounced ? _ledger.Find(group.Shard.Replica) : null);
+        var outcomes = new RecentOutcomes(machine);
+        _comparison = new StateComparison(
+            group, _outbox, _applier.Store is null && replay.Path is not null ? replay : null, outcomes);
+        _results = new ResultCheck(runtime, outcomes, replay, _outbox, _negotiation.Own, _comparison, Pause);
+        (machine.Outcomes, _applier.Gate) = group.Options.DigestEvery == 0 ? default : (outcomes, _results);
+        _results.Start();
+        _resting = _applier.Store is null ? new(group, runtime.Snapshots, machine, _comparison) : null;
+        runtime.DelaysStop = _resting is null ? null : () => _resting.DelaysStop(Announcement);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = _skipped.LastIndex;
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
@@ -63,6 +69,9 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     /// <summary>Set if the batch that was taken last raises the application version.</summary>
     private VersionRise? Rise { get; set; }
+
+    /// <summary>That of this start; null if there is none yet.</summary>
+    private LedgerMember? Announcement => _negotiation.IsAnnounced ? _ledger.Find(_group.Shard.Replica) : null;
 
     /// <summary>Any thread.</summary>
     internal CommandGate Gate { get; }
@@ -119,9 +128,11 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     }
 
     /// <summary>An entry about releases forms a batch of its own, unless the replica pauses or stops at it.</summary>
+    /// <remarks>A confirmation does not, because each batch that it cut off would need another.</remarks>
     public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, scoped ref int count)
     {
         Rise = null;
+        _results.FollowMembers();
         if (_applier.Store is { HasOutlivedLog: true })
         {
             _ = Rebuild(_applier.ResumeIndex, "because its database is from an earlier data directory or snapshot");
@@ -144,7 +155,8 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             ReadOnlySpan<byte> rest = records[length..];
             var flags = (EntryFlags)RecordHeader.Read(rest).Flags;
             bool isControl = (flags & EntryFlags.Key) == EntryFlags.SessionControl;
-            if (isControl && ReleaseEntry.IsIn(rest, out Entry entry))
+            if (isControl && ReleaseEntry.IsIn(rest, out Entry entry)
+                && entry.Payload is not [(byte)ReleaseAction.Confirm, ..])
             {
                 if (count == 0 && TryExecute(entry, RecordHeader.IndexOf(rest), RecordHeader.TermOf(rest)))
                 {
@@ -174,6 +186,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     {
         _skipped.Executed(last);
         _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
+        _results.Executed();
     }
 
     public bool TryHandle(Exception error, ulong lastIndex) => _faults.TryHandle(error, Rise, lastIndex);
@@ -187,7 +200,9 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             return false;
         }
 
-        if (index >= _group.Pause?.SnapshotIndexMin)
+        bool isHealed = index >= _group.Pause?.SnapshotIndexMin;
+        _results.Restored(isHealed);
+        if (isHealed)
         {
             _group.Pause = null;
             _group.ClearProblem(LogEvent.ReplicaPaused);
@@ -215,9 +230,10 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     public bool BeforeProposals()
     {
         _outbox.BeginTurn(mayAppend: !(_group.Shard.IsLogFull && _runtime.IsLeader));
+        _results.Step();
         if (_group.IsClosing)
         {
-            return false;
+            return _outbox.HasProposed;
         }
 
         _runtime.Driver.RequestLevel(FeatureLevels.Secrets);
@@ -232,9 +248,10 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _window.Step(_ledger, _negotiation.IsAnnounced ? _negotiation.Members : []);
         if (_ledger.IsStrict && _negotiation.IsAnnounced && Gate.IsOpen)
         {
-            _comparison.Propose(_ledger, _negotiation.Members, _rebuilds.HeldSince);
+            _comparison.Propose(_ledger, _negotiation.Members, _rebuilds.HeldSince, _results.IsMixed);
         }
 
+        _resting?.TakeIfIdle(_group.EngineOptions.HasDirectory ? Announcement : null, _outbox);
         if (_runtime.Snapshots.Signed?.Agreement is { } agreement)
         {
             EqualizeSnapshots(agreement);
@@ -280,6 +297,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         Gate.Refuse(refusal, isFinal: true);
         _comparison.Cancel();
         _skipped.Marker.Close(isInUse: _applier.IsRunning);
+        _results.Close();
     }
 
     /// <summary>HotStuff: a committed entry can make replicas pause, so it needs the votes of a quorum that would not.
@@ -331,6 +349,16 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         if (entry.Action == ReleaseAction.Raise)
         {
             return TryRaise(entry, new CommandContext(index, term, record.Stamp) { ApplicationVersion = entry.Value });
+        }
+
+        if (entry.Action == ReleaseAction.Testify)
+        {
+            return _results.TryPass(entry, index);
+        }
+
+        if (entry.Action == ReleaseAction.Announce)
+        {
+            _results.Announced(entry, index);
         }
 
         _ledger.Execute(entry, index);
@@ -421,12 +449,15 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         return divergence is null;
     }
 
-    private void Pause(ulong index, ulong snapshotIndexMin, string reason)
+    private void Pause(ulong index, ulong snapshotIndexMin, string reason) =>
+        Pause(index, snapshotIndexMin, asksPeers: false, reason);
+
+    private void Pause(ulong index, ulong snapshotIndexMin, bool asksPeers, string reason)
     {
         ulong stored = _applier.Store is { IsOpen: true } store ? store.ResumeIndex : 0;
         _group.Pause = _group.Pause is { IsRequested: true } requested
             ? requested
-            : new ApplyPause(index, ulong.Max(snapshotIndexMin, stored + 1));
+            : new ApplyPause(index, ulong.Max(snapshotIndexMin, stored + 1)) { IsRequested = asksPeers };
         _group.SetProblem(LogEvent.ReplicaPaused, $"this replica has paused, and only replicates: {reason}");
         WakeUp();
     }
@@ -446,6 +477,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
         _negotiation.LedgerChanged(_ledger);
         _window.LedgerChanged(_ledger);
+        _results.LedgerChanged(_ledger, _negotiation.IsCaughtUp);
         WakeUp();
     }
 

@@ -60,6 +60,8 @@ internal sealed class ReleaseNegotiation(
     /// <summary>Some member runs another build than this replica.</summary>
     internal bool IsMixed { get; private set; }
 
+    internal Release Own => _own;
+
     /// <summary>The highest version that this replica lets the group enter.</summary>
     internal int Version => _own.Version;
 

@@ -19,7 +19,7 @@ internal sealed class ReleaseOutbox(GroupContext group, IGroupDriver driver)
 
     private readonly ShardContext _shard = group.Shard;
     private readonly (ulong? Key, ulong Term, long RetryAtNs, long DelayNs)[] _sent =
-        new (ulong?, ulong, long, long)[(int)ReleaseAction.ResumeAlarm + 1];
+        new (ulong?, ulong, long, long)[(int)ReleaseAction.Testify + 1];
 
     private bool _mayAppend;
 

@@ -4,6 +4,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Snapshots;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Releases;
 
@@ -11,7 +12,9 @@ namespace CoreEngine.Releases;
 /// </summary>
 /// <remarks>The reports are log entries, and a diverged replica never applies the one that completes its verdict. So a
 /// restart arrives at the same verdict, and only another replica's snapshot leads past it.</remarks>
-internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, ReplayCheck replay)
+/// <param name="replay">Null unless every start rebuilds the state from a data directory.</param>
+internal sealed class StateComparison(
+    GroupContext group, ReleaseOutbox outbox, ReplayRecord? replay, RecentOutcomes outcomes)
 {
     private const long SecondNs = 1_000_000_000;
 
@@ -28,14 +31,13 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     private const long QuietNs = 60 * SecondNs;
 
     /// <summary>A group compares this long after its last command, so that the check of a replay covers it.</summary>
-    private const long IdleNs = 5 * SecondNs;
+    internal const long IdleNs = 5 * SecondNs;
 
     private readonly ShardContext _shard = group.Shard;
     private StateProbe? _probe;
     private StateProbe? _uncaptured;
     private bool _isReplayProbe;
     private long _commands;
-    private long _lastCommandNs;
     private long _stateBytes;
     private long _comparedNs = group.Shard.Now;
     private long _probedNs = long.MinValue / 2;
@@ -70,10 +72,13 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     internal bool IsDisputed { get; private set; }
 
     /// <summary>Nothing suggests that this replica's state is wrong.</summary>
-    internal bool IsTrusted => replay.Difference is null && !group.Problems.ContainsKey(LogEvent.StateDiverged);
+    internal bool IsTrusted => !group.Problems.ContainsKey(LogEvent.StateDiverged);
 
     /// <summary>The last probe that measured the state's size; null if none has since the state was restored.</summary>
     internal StateProbe? Measured { get; private set; }
+
+    /// <summary>Monotonic nanoseconds; 0 before the first command.</summary>
+    internal long LastCommandNs { get; private set; }
 
     private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
 
@@ -81,7 +86,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     {
         if (commands > 0)
         {
-            (_commands, _lastCommandNs, HasData) = (_commands + commands, _shard.Now, true);
+            (_commands, LastCommandNs, HasData) = (_commands + commands, _shard.Now, true);
         }
     }
 
@@ -90,8 +95,6 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     internal void Restored(ReleaseLedger ledger, ulong copiedAt, bool isResumed)
     {
         Cancel();
-        replay.Forget();
-        group.ClearProblem(LogEvent.ReplayDiffers);
         _stateBytes = _shard.Snapshots.Newest(group.Id)?.Manifest.MachineBytes ?? 0;
         _isResumed = isResumed && _stateBytes > SnapshotSchedule.SmallStateBytes;
         (HasData, _isUnchecked, _probe, Measured, IsDisputed) = (true, true, null, null, false);
@@ -136,11 +139,11 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         // A faulty HotStuff member could ask at every entry.
         bool isTooSoon = !group.Options.Protocol.TrustsPeers && _shard.Now - _probedNs < PauseNs / 8;
         (_commands, _comparedNs) = (0, _shard.Now);
-        bool isWanted = (isCurrent && !isTooSoon) || replay.Expects(index, stamp);
-        if (isWanted && group.Options.DigestEvery != 0 && !IsHashing)
+        bool isRecorded = replay?.Expects(index, stamp) == true;
+        if (((isCurrent && !isTooSoon) || isRecorded) && group.Options.DigestEvery != 0 && !IsHashing)
         {
-            _isReplayProbe = replay.Expects(index, stamp);
-            _uncaptured = _probe = new StateProbe(group, index, report => replay.Observe(index, stamp, report));
+            _isReplayProbe = isRecorded;
+            _uncaptured = _probe = new StateProbe(group, index, report => replay?.Observe(index, stamp, report));
             (_probedNs, _isUnchecked) = isCurrent ? (_shard.Now, false) : (_probedNs, _isUnchecked);
         }
     }
@@ -155,7 +158,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
 
     /// <summary>Proposes this replica's report, or the next comparison.</summary>
     /// <param name="heldSince">See <see cref="RebuildRequests.HeldSince"/>.</param>
-    internal void Propose(ReleaseLedger ledger, uint[] members, ulong heldSince)
+    /// <param name="isMixed">Members run different builds, so each change is compared as soon as its cost allows.
+    /// </param>
+    internal void Propose(ReleaseLedger ledger, uint[] members, ulong heldSince, bool isMixed)
     {
         if (_probe is { Report: { } report } probe)
         {
@@ -173,8 +178,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         }
 
         // A lone replica compares only with its next replay.
-        if (_probe is null && (members.Length > 1 || replay.IsEnabled) && group.Options.DigestEvery != 0
-            && (IsAwaited(ledger, members, heldSince) || IsDue(ledger, members))
+        if (_probe is null && (members.Length > 1 || replay is not null) && group.Options.DigestEvery != 0
+            && (IsAwaited(ledger, members, heldSince) || IsDue(ledger, members, isMixed))
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
             outbox.Propose(new(ReleaseAction.Compare, _shard.Replica, ledger.ComparedAt));
@@ -264,7 +269,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         return false;
     }
 
-    private bool IsDue(ReleaseLedger ledger, uint[] members)
+    private bool IsDue(ReleaseLedger ledger, uint[] members, bool isMixed)
     {
         _isUnchecked &= HasData;
         if (_isUnchecked || _commands == 0)
@@ -273,8 +278,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
             return _isUnchecked && outbox.HasReached(_comparedNs + (isPlainRestart ? PauseNs : SecondNs / 4));
         }
 
-        long quietNs = replay.IsEnabled ? long.Min(QuietNs, _lastCommandNs + IdleNs - _comparedNs) : QuietNs;
-        long waitNs = _commands < group.Options.DigestEvery ? quietNs : 0;
+        long quietNs = replay is not null ? long.Min(QuietNs, LastCommandNs + IdleNs - _comparedNs) : QuietNs;
+        long waitNs = _commands < group.Options.DigestEvery && !isMixed ? quietNs : 0;
         if (HasStraggler(ledger, members))
         {
             waitNs = long.Max(waitNs, StragglerNs);
@@ -287,9 +292,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     {
         _stateBytes = probe.Error is null ? probe.Bytes : _stateBytes;
         Measured = probe.Bytes > 0 ? probe : Measured;
-        if (replay.Difference is { } difference)
+        if (probe is { Bytes: > 0, Report.IsConclusive: true })
         {
-            group.SetProblem(LogEvent.ReplayDiffers, difference);
+            outcomes.Measured(probe.Bytes, probe.CommandBytes);
         }
 
         if (probe.Error is null)

@@ -24,6 +24,9 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>What the current batch waits for, with the remedy, if the state machine knows. Thread-safe.</summary>
     string? Wait { get; }
 
+    /// <summary>Receives the outcome of each command. Set before the first; null if nothing is compared.</summary>
+    RecentOutcomes? Outcomes { get; set; }
+
     /// <summary>On the thread that opens the group. Throws if this release contradicts the stored data.</summary>
     void VerifyRelease();
 

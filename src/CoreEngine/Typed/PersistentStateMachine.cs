@@ -61,18 +61,18 @@ public abstract class PersistentStateMachine<TCommand, TReply>
             CommandContext context = ContextOf(entry.Index, entry.Term, entry.Stamp);
             if (!TryDecode(entry.Bytes.Span, context, out TCommand command, out ReadOnlySpan<byte> undecodable))
             {
-                batch.Reply(entry, undecodable);
+                batch.Reply(entry, Conclude(context, undecodable));
                 continue;
             }
 
             try
             {
                 TReply reply = await apply(command, context).ConfigureAwait(false);
-                batch.Reply(entry, Encode(reply, entry.Index));
+                batch.Reply(entry, Conclude(context, reply, isReplyWanted: true));
             }
             catch (CommandRejectedException rejection)
             {
-                batch.Reply(entry, Reject(entry.Index, rejection.Message));
+                batch.Reply(entry, Conclude(context, Reject(entry.Index, rejection.Message)));
             }
         }
     }

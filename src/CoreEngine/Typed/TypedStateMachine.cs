@@ -4,6 +4,7 @@ using System.Numerics;
 using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.Generated;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
 
@@ -18,6 +19,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private readonly ISerializer<TReply> _replies;
     private readonly CommandRandom _random = new();
     private readonly ApplyCursor _cursor = new();
+    private RecentOutcomes? _outcomes;
+    private ReplyForm? _replyForm;
     private ulong _groupId;
     private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
@@ -57,6 +60,13 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     object? IReleasedMachine.Methods => Methods;
 
     string? IReleasedMachine.Wait => Wait;
+
+    RecentOutcomes? IReleasedMachine.Outcomes
+    {
+        get => _outcomes;
+        set => (_outcomes, _replyForm) =
+            (value, _replies is Codec<TReply> codec ? new(codec.Describe(new(JsonUse.Reply))) : null);
+    }
 
     internal object? Methods { get; set; }
 
@@ -203,7 +213,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     }
 
     /// <returns>The reply's bytes, valid until the next command.</returns>
-    private protected ReadOnlySpan<byte> Encode(TReply reply, ulong index)
+    private ReadOnlySpan<byte> Encode(TReply reply, ulong index)
     {
         Current = null;
         try
@@ -228,6 +238,24 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         Current = null;
         RejectionDigest = unchecked((RejectionDigest + index) * 0x9E3779B97F4A7C15);
         return ReplyCodec.WriteError(_reply, CommandStatus.Rejected, reason);
+    }
+
+    /// <summary>Ends a command that has run.</summary>
+    /// <inheritdoc cref="Encode"/>
+    private protected ReadOnlySpan<byte> Conclude(scoped in CommandContext context, TReply reply, bool isReplyWanted)
+    {
+        Current = null;
+        ReplyForm? form = _outcomes is null ? null : reply is Invocation call ? call.ReplyForm : _replyForm;
+        ReadOnlySpan<byte> bytes = isReplyWanted || form is not null ? Encode(reply, context.Index) : default;
+        _outcomes?.Add(context, bytes, form);
+        return bytes;
+    }
+
+    /// <summary>Ends a command that was rejected.</summary>
+    private protected ReadOnlySpan<byte> Conclude(scoped in CommandContext context, ReadOnlySpan<byte> rejection)
+    {
+        _outcomes?.Add(context, rejection, null);
+        return rejection;
     }
 
     /// <summary>For a state machine that keeps its state in memory.</summary>
@@ -276,18 +304,16 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         CommandContext context = ContextOf(index, entry.Term, entry.Stamp);
         if (!TryDecode(entry.Command, context, out TCommand command, out ReadOnlySpan<byte> undecodable))
         {
-            return undecodable;
+            return Conclude(context, undecodable);
         }
 
         try
         {
-            TReply reply = apply(command, context);
-            Current = null;
-            return isReplyWanted ? Encode(reply, index) : default;
+            return Conclude(context, apply(command, context), isReplyWanted);
         }
         catch (CommandRejectedException rejection)
         {
-            return Reject(index, rejection.Message);
+            return Conclude(context, Reject(index, rejection.Message));
         }
     }
 

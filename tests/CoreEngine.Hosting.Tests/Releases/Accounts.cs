@@ -56,6 +56,9 @@ internal sealed record Release(int Version = 0, string Unit = "")
     /// <summary>A change of behaviour that no version announces.</summary>
     internal long Fee { get; init; }
 
+    /// <summary>A database gives no usable reply, so only a comparison of states shows what a command did.</summary>
+    internal bool HidesBalance { get; init; }
+
     /// <summary>Writes snapshots that no other release reads.</summary>
     internal bool SpoilsSnapshots { get; init; }
 
@@ -196,7 +199,7 @@ internal abstract class SqlBalance(Release release, string path)
     protected string Book(IChange command, CommandContext context)
     {
         Add(release.Effect(command, context) + Drift);
-        return $"{Balance}{release.Unit}";
+        return release.HidesBalance ? new('x', 70_000) : $"{Balance}{release.Unit}";
     }
 
     private void Add(long amount) => Execute("UPDATE account SET balance = balance + $1", amount);

@@ -99,8 +99,8 @@ public class DivergenceTests
     public async Task A_majority_on_a_newer_release_does_not_stop_the_replica_that_kept_its_own()
     {
         await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
-        await service.DeployAsync<OldChange>(new() { Fee = 1 }, 2, 3);
-        Assert.Equal("14", (await service.SendAsync(2, new OldDeposit(5))).Reply);
+        await service.DeployAsync<OldChange>(new() { Fee = 1, HidesBalance = true }, 2, 3);
+        Assert.Equal(CommandStatus.ReplyLost, (await service.SendAsync(2, new OldDeposit(5))).Status);
         await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
         await service.ExpectAsync(15, 1);
     }

@@ -28,10 +28,11 @@ public partial class ReleaseTests
         var request = Guid.NewGuid();
         Assert.Equal("100", (await service.SendAsync(1, new OldDeposit(100), request)).Reply);
 
-        var next = new Release(Unit: " EUR");
+        // A database shows only its replies, so there a reworded one counts as another result.
+        var next = new Release(Unit: kind == StateKind.Sqlite ? "" : " EUR");
         await service.DeployAsync<Change>(next, 3);
         Assert.True((await service.SendAsync(3, new Deposit(100), request)).Receipt.IsRepeat);
-        Assert.Equal("110 EUR", (await service.SendAsync(3, new Deposit(10))).Reply);
+        Assert.Equal($"110{next.Unit}", (await service.SendAsync(3, new Deposit(10))).Reply);
         foreach (Change early in (Change[])[new Deposit(1, Bonus: 5), new Withdrawal(1)])
         {
             CommandResult<string> result = await service.SendAsync(3, early);
@@ -41,7 +42,7 @@ public partial class ReleaseTests
 
         await service.DeployAsync<Change>(next, [.. service.Replicas.Except([3u])]);
         await UntilAsync(async () => (await service.SendAsync(3, new Deposit(1, 5))).Status == CommandStatus.Applied);
-        Assert.Equal("86 EUR", (await service.SendAsync(3, new Withdrawal(30))).Reply);
+        Assert.Equal($"86{next.Unit}", (await service.SendAsync(3, new Withdrawal(30))).Reply);
         Assert.True((await service.SendAsync(2, new Deposit(100), request)).Receipt.IsRepeat);
         await service.ExpectAsync(86);
         await UntilAsync(async () => (await service[1].SnapshotAsync()).IsTaken);

@@ -23,6 +23,8 @@ namespace CoreEngine.Hosting.Tests.Releases;
 [SuppressMessage("Design", "CA1001", Justification = "xunit calls DisposeAsync")]
 public sealed partial class ReplayTests : IAsyncLifetime
 {
+    private const string LogBytes = "Groups:course:Snapshots:LogBytes";
+
     private HostCluster _cluster = null!;
     private Action<CoreEngineBuilder> _add = static engine => engine.AddGroup<Course>("course");
     private Rules _rules = new(Places: 4);
@@ -62,15 +64,16 @@ public sealed partial class ReplayTests : IAsyncLifetime
     [SimulatedTheory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_replay_that_differs_is_reported_until_the_setting_is_restored(int replicas)
+    public async Task A_replay_that_differs_serves_nothing_until_the_setting_is_restored(int replicas)
     {
         await BookAsync(replicas);
         for (int restart = 0; restart < 2; restart++)
         {
             await RestartAllAsync(replicas, _rules with { Places = 2 });
-            await UntilAsync(async () => await _cluster.CheckAsync(1, "ready") is { Status: HealthStatus.Degraded } it
-                && it.Description!.Contains("gave another state at index", StringComparison.Ordinal));
+            await ExpectPausedAsync();
             await Ambient.Delay(3000);
+            Assert.False((await _cluster.Group<Course>().QueryAsync(static it => it.State.Count, Read.Local)).IsGranted);
+            Assert.Equal(RefusalCode.ReplicaPaused, (await _cluster.Group<Course>().EnrolAsync("x")).Receipt.Refusal.Code);
         }
 
         await RestartAllAsync(replicas, _rules with { Places = 4 });
@@ -78,49 +81,100 @@ public sealed partial class ReplayTests : IAsyncLifetime
     }
 
     [SimulatedFact]
-    public async Task A_group_that_is_never_idle_records_its_hash_after_a_minute()
+    public async Task Two_replicas_whose_replay_differs_take_the_state_of_the_third()
+    {
+        await BookAsync(3);
+        await Task.WhenAll(_cluster.StopAsync(1), _cluster.StopAsync(2));
+        _rules = _rules with { Places = 2 };
+        await _cluster.StartAllAsync();
+        await ExpectHealthyAsync(4);
+        Assert.Equal((2, 0), (CountLogged("was rebuilt"), CountLogged("diverged")));
+    }
+
+    [SimulatedFact]
+    public async Task A_replica_that_had_not_run_a_command_does_not_pass_for_a_sound_source()
+    {
+        await StartAsync(3);
+        await _cluster.StopAsync(3);
+        await EnrolFourAsync();
+        await Task.WhenAll(_cluster.StopAsync(1), _cluster.StopAsync(2));
+        _rules = _rules with { Places = 2 };
+        await Task.WhenAll(_cluster.StartAsync(1), _cluster.StartAsync(3));
+        await ExpectPausedAsync(3, "another result here than on replica 1");
+
+        await Task.WhenAll(_cluster.StopAsync(1), _cluster.StopAsync(3));
+        _rules = _rules with { Places = 4 };
+        await _cluster.StartAllAsync();
+        await ExpectHealthyAsync(4);
+    }
+
+    [SimulatedFact]
+    public async Task The_last_comparison_covers_commands_that_have_left_the_window()
     {
         await StartAsync(1);
-        for (int second = 0; second < 62; second++)
-        {
-            _ = await EnrolAsync($"{second}");
-            await Ambient.Delay(1000);
-        }
-
+        await EnrolFourAsync();
+        await Task.WhenAll(Enumerable.Range(0, 3000).Select(_ => _cluster.Group<Course>().EnrolAsync("ann").AsTask()));
+        await Ambient.Delay(6000);
         await RestartAllAsync(1, _rules with { Places = 2 });
-        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+        await ExpectPausedAsync();
     }
 
     /// <summary>Runs in real time, because it blocks the worker that hashes the state.</summary>
     [Fact]
-    public async Task A_stop_during_the_check_does_not_make_a_differing_replay_final()
+    public async Task Nothing_is_served_or_made_final_during_the_check_of_a_replay()
     {
-        _add = static engine => engine.AddGroup<Hall>("hall");
+        _add = static engine => engine.AddGroup<Hall>("course");
         await StartAsync(1);
-        _ = await HostCluster.CommitAsync(key => _cluster.Group<Hall>().OpenAsync(key));
-        await UntilAsync(() => Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash") is not []);
+        _ = await HostCluster.CommitAsync(key => _cluster.Group<Hall>().DrawAsync(key));
+        Receipt opened = (await HostCluster.CommitAsync(key => _cluster.Group<Hall>().OpenAsync(key))).Receipt;
+        string record = Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash").Single();
+        await UntilAsync(() => ComparedAt(record) > opened.Coordinate.Index);
 
         _cluster.Settings["CloseTimeout"] = "20s";
-        await RestartAllAsync(1, _rules with { Places = Hall.Blocking });
+        _cluster.Settings.Remove(LogBytes);
+        await _cluster.StopAsync(1);
+        _rules = _rules with { Places = Hall.Blocking };
+        await _cluster.StartAsync(1);
+        Assert.Equal(HealthStatus.Unhealthy, (await _cluster.CheckAsync(1, "ready")).Status);
         Task stop = _cluster.StopAsync(1);
         await Ambient.Delay(500);
         Hall.Released.Set();
         await stop;
 
         await _cluster.StartAsync(1);
-        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+        await ExpectPausedAsync();
+
+        static ulong ComparedAt(string path)
+        {
+            using var file = new BinaryReader(File.Open(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
+            return file.ReadUInt64();
+        }
     }
 
     [SimulatedFact]
-    public async Task A_snapshot_accepts_a_replay_that_differed()
+    public async Task Deleting_the_record_accepts_a_replay_that_differed()
     {
         await BookAsync(1);
         await RestartAllAsync(1, _rules with { Places = 2 });
-        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
-        Assert.True((await _cluster.Group<Course>().Group.SnapshotAsync()).IsTaken);
+        string record = Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash").Single();
+        await ExpectPausedAsync(1, $"delete {record} and restart");
+        await _cluster.StopAsync(1);
+        File.Delete(record);
+        await _cluster.StartAsync(1);
+        await ExpectHealthyAsync(2);
 
         await RestartAllAsync(1, _rules);
         await ExpectHealthyAsync(2);
+    }
+
+    [SimulatedFact]
+    public async Task An_idle_group_with_a_small_state_has_nothing_to_replay_after_a_crash()
+    {
+        await StartAsync(1, takesSnapshots: true);
+        await EnrolFourAsync();
+        await Ambient.Delay(6000);
+        await RestartAllAsync(1, _rules with { Places = 2 });
+        await ExpectHealthyAsync(4);
     }
 
     [SimulatedTheory]
@@ -183,7 +237,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await ExpectHealthyAsync(4);
 
         await RestartAllAsync(1, _rules with { Places = 2 });
-        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+        await ExpectPausedAsync();
         Assert.Equal(1, CountLogged(".hash is corrupt"));
 
         void Overwrite(string path) => File.WriteAllBytes(path, new byte[length]);
@@ -220,7 +274,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
     [InlineData(true)]
     public async Task A_renumbered_enum_is_refused_and_explicit_numbers_are_read(bool hasSnapshot)
     {
-        _add = static engine => engine.AddGroup<StatusOrder>("order");
+        _add = static engine => engine.AddGroup<StatusOrder>("course");
         await StartAsync(1);
         _ = await HostCluster.CommitAsync(key => _cluster.Group<StatusOrder>().SetAsync(Status.Shipped, key));
         Assert.True(!hasSnapshot || (await _cluster.Group<StatusOrder>().Group.SnapshotAsync()).IsTaken);
@@ -228,7 +282,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await ExpectRefusedAsync<RenumberedOrder>("'Shipped = 1'");
         await ExpectRefusedAsync<NamedOrder>(hasSnapshot ? "'Shipped = 1'" : "stored as a number");
 
-        _add = static engine => engine.AddGroup<ExtendedOrder>("order");
+        _add = static engine => engine.AddGroup<ExtendedOrder>("course");
         await RestartAllAsync(1, _rules);
         IGroup<ExtendedOrder> order = _cluster.Group<ExtendedOrder>();
         Assert.Equal(Extended.Shipped, (await order.QueryAsync(static it => it.State)).Value);
@@ -237,17 +291,17 @@ public sealed partial class ReplayTests : IAsyncLifetime
     [SimulatedFact]
     public async Task Raw_bytes_are_refused_if_a_member_would_be_lost_here_or_at_a_peer()
     {
-        _add = static engine => engine.AddGroup<Guests>("guests");
+        _add = static engine => engine.AddGroup<Guests>("course");
         await StartAsync(3);
         _ = await HostCluster.CommitAsync(key => _cluster.Group<Guests>().GreetAsync("a", key));
         Receipt unknown = await _cluster.Group<Guests>().Group.ProposeAsync("""{"Name":"a","Note":"x"}"""u8.ToArray());
         Assert.Equal(RefusalCode.NotSerializable, unknown.Refusal.Code);
 
         await _cluster.DisposeAsync();
-        _add = static engine => engine.AddGroup<StatusOrder>("order");
+        _add = static engine => engine.AddGroup<StatusOrder>("course");
         await StartAsync(3);
         _ = await HostCluster.CommitAsync(key => _cluster.Group<StatusOrder>().SetAsync(Status.Placed, key));
-        _add = static engine => engine.AddGroup<ExtendedOrder>("order");
+        _add = static engine => engine.AddGroup<ExtendedOrder>("course");
         await _cluster.StopAsync(1);
         await _cluster.StartAllAsync();
         _ = await HostCluster.CommitAsync(key => _cluster.Group<ExtendedOrder>().SetAsync(Extended.Shipped, key));
@@ -256,7 +310,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         Assert.Equal(Outcome.Committed, (await upgraded.ProposeAsync("0"u8.ToArray())).Outcome);
     }
 
-    private async Task StartAsync(int replicas, string closeTimeout = "0")
+    private async Task StartAsync(int replicas, string closeTimeout = "0", bool takesSnapshots = false)
     {
         _cluster = new HostCluster(replicas, engine =>
         {
@@ -264,6 +318,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
             _add(engine);
         });
         _cluster.Settings["CloseTimeout"] = closeTimeout;
+        _cluster.Settings[LogBytes] = takesSnapshots || closeTimeout != "0" ? null : "0";
         await _cluster.StartAllAsync();
     }
 
@@ -271,13 +326,21 @@ public sealed partial class ReplayTests : IAsyncLifetime
     private async Task BookAsync(int replicas, string closeTimeout = "0")
     {
         await StartAsync(replicas, closeTimeout);
+        await EnrolFourAsync();
+        await Ambient.Delay(closeTimeout == "0" ? 6000 : 500);
+    }
+
+    private async Task EnrolFourAsync()
+    {
         foreach (string name in (string[])["ann", "bob", "cy", "dee"])
         {
             Assert.Equal("booked", (await EnrolAsync(name)).Reply);
         }
-
-        await Ambient.Delay(closeTimeout == "0" ? 6000 : 500);
     }
+
+    private Task ExpectPausedAsync(int replica = 1, string reason = "gave another result at index") =>
+        UntilAsync(async () => await _cluster.CheckAsync(replica, "ready") is { Status: HealthStatus.Unhealthy } it
+            && it.Description!.Contains(reason, StringComparison.Ordinal));
 
     private Task<CommandResult<string>> EnrolAsync(string name) =>
         HostCluster.CommitAsync(key => _cluster.Group<Course>().EnrolAsync(name, key));
@@ -287,11 +350,13 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await Task.WhenAll(Enumerable.Range(1, replicas).Select(_cluster.StopAsync));
         _rules = rules;
         await Task.WhenAll(Enumerable.Range(1, replicas).Select(_cluster.StartAsync));
-        await UntilAsync(async () => (await _cluster.CheckAsync(1, "ready")).Status != HealthStatus.Unhealthy);
+        await UntilAsync(async () => await _cluster.CheckAsync(1, "ready") is var it
+            && (it.Status != HealthStatus.Unhealthy || it.Description!.Contains("paused", StringComparison.Ordinal)));
     }
 
     private async Task ExpectHealthyAsync(int bookings)
     {
+        await _cluster.UntilAsync(1, "ready", HealthStatus.Healthy);
         await Ambient.Delay(3000);
         Assert.Equal(bookings, (await _cluster.Group<Course>().QueryAsync(static it => it.State.Count)).Value);
         Assert.Equal(HealthStatus.Healthy, (await _cluster.CheckAsync(1, "ready")).Status);
@@ -300,7 +365,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
     private async Task ExpectRefusedAsync<T>(string remedy)
         where T : class, IStateMachine
     {
-        _add = static engine => engine.AddGroup<T>("order");
+        _add = static engine => engine.AddGroup<T>("course");
         await _cluster.StopAsync(1);
         await _cluster.StartAsync(1);
         await UntilAsync(async () => await _cluster.CheckAsync(1, "ready") is { Status: HealthStatus.Unhealthy } it
@@ -342,6 +407,12 @@ public sealed partial class ReplayTests : IAsyncLifetime
         private int _seats;
 
         internal static ManualResetEventSlim Released { get; } = new();
+
+        public string Plan { get; private set; } = "";
+
+        /// <summary>Makes the state too large to be hashed after each command.</summary>
+        [Command]
+        public void Draw() => Plan = new('.', 150_000);
 
         [Command]
         public void Open() => _seats = rules.Places;

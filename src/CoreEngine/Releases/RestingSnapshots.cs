@@ -6,15 +6,22 @@ using CoreEngine.Typed;
 
 namespace CoreEngine.Releases;
 
-/// <summary>Takes a snapshot of an in-memory state when the engine stops, so that the next release and its settings
-/// replay no command that this one has acknowledged. Shard's thread only.</summary>
-internal sealed class StopSnapshot(
+/// <summary>Takes a snapshot of an in-memory state when the engine stops, and of a small one when its group falls
+/// idle. The next release and its settings then replay no command that this one has acknowledged.</summary>
+/// <remarks>Shard's thread only.</remarks>
+internal sealed class RestingSnapshots(
     GroupContext group, GroupSnapshots snapshots, IReleasedMachine machine, StateComparison comparison)
 {
     /// <summary>A slow serializer manages this much, so a larger state might outlast the close timeout.</summary>
     private const long BytesPerSecond = 10 * 1024 * 1024;
 
+    /// <summary>An idle group writes this much at most once in five seconds.</summary>
+    private const long IdleBytesMax = 256 * 1024;
+
     private bool? _isTaking;
+
+    /// <summary>The time of the last command before the last idle period.</summary>
+    private long _idleSinceNs;
 
     /// <summary>Assumes that the state has grown by its commands since its last snapshot or comparison.</summary>
     private long StateBytes => long.Min(
@@ -25,19 +32,33 @@ internal sealed class StopSnapshot(
     /// <param name="own">The announcement of this start; null if there is none yet.</param>
     internal bool DelaysStop(LedgerMember? own)
     {
-        // A snapshot would make a replay final before anybody has learned that it differs.
-        if (comparison.IsCheckingReplay && snapshots.Size.Growth > 0)
-        {
-            return true;
-        }
-
         _isTaking ??= snapshots.Size.Growth > 0 && TryRequest(own);
         return _isTaking.Value && snapshots.IsRequested;
     }
 
+    /// <inheritdoc cref="DelaysStop" path="/param"/>
+    internal void TakeIfIdle(LedgerMember? own, ReleaseOutbox outbox)
+    {
+        if (comparison.LastCommandNs == _idleSinceNs || own is null
+            || !outbox.HasReached(comparison.LastCommandNs + StateComparison.IdleNs))
+        {
+            return;
+        }
+
+        // The file also has the keys and sessions.
+        _idleSinceNs = comparison.LastCommandNs;
+        long bytes = long.Max(StateBytes, group.Shard.Snapshots.Newest(group.Id)?.Manifest.RawBytes ?? 0);
+        if (FindObstacle(own, bytes > IdleBytesMax ? "it is large" : null) is null)
+        {
+            snapshots.Request(null);
+        }
+    }
+
     private bool TryRequest(LedgerMember? own)
     {
-        if (FindObstacle(own) is { } obstacle)
+        string? excess = StateBytes < BytesPerSecond * group.EngineOptions.CloseTimeout.TotalSeconds ? null
+            : $"about {StateBytes} bytes of state need a CloseTimeout of {(StateBytes / BytesPerSecond) + 1} s";
+        if (FindObstacle(own, excess) is { } obstacle)
         {
             group.Report(
                 LogEvent.SnapshotSkipped,
@@ -50,16 +71,13 @@ internal sealed class StopSnapshot(
         return true;
     }
 
-    private string? FindObstacle(LedgerMember? own) =>
+    private string? FindObstacle(LedgerMember? own, string? excess) =>
         !snapshots.IsSupported || group.Options.Snapshots.LogBytes == 0 ? "automatic snapshots are off"
         : snapshots.Signed is not null ? "a quorum must sign it, and a stopping cluster may have none"
         : group.Pause is not null || !comparison.IsTrusted ? "this replica has paused, or its state is in doubt"
         : own is null || snapshots.IsInstalling ? "this replica has not caught up, or its feature level is too low"
         : group.Shard.IsLogFull ? "the log or the disk is full"
-        : StateBytes >= BytesPerSecond * group.EngineOptions.CloseTimeout.TotalSeconds
-            ? $"about {StateBytes} bytes of state need a CloseTimeout of {(StateBytes / BytesPerSecond) + 1} s"
-        : !AllowsRollback(own) ? "the previous release might not read it after a rollback"
-        : null;
+        : excess ?? (AllowsRollback(own) ? null : "the previous release might not read it after a rollback");
 
     /// <summary>The release before this one can read the snapshot, or already depends on one of this release.</summary>
     private bool AllowsRollback(LedgerMember own) => own.ChangedAt == 0 || machine.HasRestoredOwnLayout

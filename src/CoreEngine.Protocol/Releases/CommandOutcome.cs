@@ -1,0 +1,55 @@
+using System.Runtime.InteropServices;
+
+namespace CoreEngine.Protocol.Releases;
+
+/// <summary>A hash, and the format of what was hashed. Only hashes of one format are comparable. Format 0 has none.
+/// </summary>
+[StructLayout(LayoutKind.Sequential)]
+internal readonly record struct Fingerprint(uint Format, uint Hash)
+{
+    /// <summary>Stands for the reply of a rejected command, whose wording a release may change.</summary>
+    internal static Fingerprint Rejection => new(2, 0);
+
+    internal ulong Bits => ((ulong)Format << 32) | Hash;
+
+    /// <summary>Its format is odd, so it is neither none nor a rejection.</summary>
+    internal static Fingerprint Of(ulong format, ulong hash) => unchecked(new((uint)format | 1, (uint)hash));
+
+    internal bool IsComparableTo(Fingerprint other) => Format != 0 && Format == other.Format;
+}
+
+/// <summary>What a command gave on one replica. The default says nothing.</summary>
+/// <param name="Seal">Ties the other fields to one log entry, so that a stale or torn outcome matches no other.</param>
+/// <param name="State">Of the whole state after the command, if that was cheap to hash.</param>
+[StructLayout(LayoutKind.Sequential)]
+internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fingerprint State)
+{
+    internal const int Bytes = 24;
+
+    /// <summary>A replica keeps the outcomes of this many entries.</summary>
+    internal const int Window = 2048;
+
+    private ulong Entry => Seal ^ Mix(Reply.Bits, State.Bits);
+
+    internal static CommandOutcome Of(ulong index, ulong stamp, Fingerprint reply, Fingerprint state) =>
+        new(Mix(index, stamp) ^ Mix(reply.Bits, state.Bits), reply, state);
+
+    internal bool IsOf(ulong index, ulong stamp) => Entry == Mix(index, stamp);
+
+    /// <summary>Equal states outweigh the replies, which may then be worded differently.</summary>
+    internal bool DiffersFrom(CommandOutcome other) => this != other && Entry == other.Entry
+        && ((Reply == Fingerprint.Rejection) != (other.Reply == Fingerprint.Rejection)
+            || (State.IsComparableTo(other.State)
+                ? State != other.State
+                : Reply.IsComparableTo(other.Reply) && Reply != other.Reply));
+
+    private static ulong Mix(ulong left, ulong right)
+    {
+        unchecked
+        {
+            ulong mixed = (left + 1) * 0x9E3779B97F4A7C15;
+            mixed = (mixed ^ (mixed >> 32) ^ right) * 0xBF58476D1CE4E5B9;
+            return mixed ^ (mixed >> 29);
+        }
+    }
+}

@@ -86,7 +86,7 @@ internal sealed class Comparers
         if (CollectionKind.IsSorted(_type) && Keys is null && !HasOrder(key)
             && (IsDeclared || Named(key).Length == 0 || _creations.Any(it => KeysIn(it) is null && MayBeStored(it))))
         {
-            _ = _unit.CannotStore(
+            _unit.Suspect(
                 _member,
                 $"'{key}' has no order. Implement IComparable<{key.Name}>, or pass a comparer from a static field.");
         }

@@ -13,6 +13,8 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
     internal static readonly DiagnosticDescriptor NotStorable =
         Error("CE1020", "A type cannot be stored whole", "'{0}' cannot be stored, because {1}");
 
+    private static readonly DiagnosticDescriptor Suspected = Suppressible(NotStorable);
+
     private static readonly DiagnosticDescriptor Malformed =
         Error("CE1021", "A replicated class is declared wrongly", "'{0}' {1}");
 
@@ -48,6 +50,9 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
         return "null";
     }
 
+    /// <summary>An error that can be suppressed, because the generated code is right without a remedy.</summary>
+    internal void Suspect(ISymbol member, string reason) => Report(Suspected, member, reason);
+
     internal bool Require(bool holds, ISymbol symbol, string rule)
     {
         if (!holds)
@@ -79,6 +84,10 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
         id, title, message, "CoreEngine", DiagnosticSeverity.Error, isEnabledByDefault: true,
         customTags: WellKnownDiagnosticTags.NotConfigurable);
 
+    /// <summary>The compiler lets code suppress only what is a warning by default.</summary>
+    private static DiagnosticDescriptor Suppressible(DiagnosticDescriptor rule) => new(
+        rule.Id, rule.Title, rule.MessageFormat, rule.Category, DiagnosticSeverity.Warning, isEnabledByDefault: true);
+
     private string Conversion(string setting, string parameters) =>
         type.Attribute("Replicated").Argument(setting).Value is string name && Require(
             type.GetMembers(name).OfType<IMethodSymbol>().Any(it => it is { IsStatic: true, Arity: 0 }
@@ -95,7 +104,9 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
             .First(it => it.IsInSource && Project.Trees.Contains(it.SourceTree));
         if (Project.Declares(symbol) || !Errors.Exists(it => it.Location == at))
         {
-            Errors.Add(Diagnostic.Create(rule, at, Code.LabelOf(symbol), text));
+            Errors.Add(Diagnostic.Create(
+                rule, at, DiagnosticSeverity.Error, additionalLocations: null, properties: null, Code.LabelOf(symbol),
+                text));
         }
     }
 }

@@ -87,12 +87,7 @@ public sealed partial class ReplicatedModel
         where T : class => new InstanceCodec<T>((Codec<T>?)fields, declared, isClosed);
 
     /// <summary>Whether two collections order or match their keys alike.</summary>
-    public static bool IsSameComparer(object? actual, object? expected)
-    {
-        return Equals(Normalize(actual), Normalize(expected));
-
-        static object? Normalize(object? it) => it == EqualityComparer<string>.Default ? StringComparer.Ordinal : it;
-    }
+    public static bool IsSameComparer(object? actual, object? expected) => ComparerNames.AreAlike(actual, expected);
 
     /// <summary>A type whose fields and subclasses are added next.</summary>
     public static ISerializer<T> Object<T>(Func<T>? create, bool hasIdentity) =>

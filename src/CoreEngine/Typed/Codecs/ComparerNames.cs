@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
 using System.Text.Json;
-using CoreEngine.Generated;
 using Comparers = (object Keys, object? Values);
 
 namespace CoreEngine.Typed.Codecs;
@@ -29,6 +28,13 @@ internal sealed class ComparerNames(Comparers defaults, Func<Comparers> usual, (
     internal static bool IsOfFramework(string name) =>
         name is Default or nameof(StringComparer.Ordinal) or nameof(StringComparer.OrdinalIgnoreCase)
         || name.StartsWith(Culture, StringComparison.Ordinal);
+
+    internal static bool AreAlike(object? one, object? other)
+    {
+        return Equals(Normalize(one), Normalize(other));
+
+        static object? Normalize(object? it) => it == EqualityComparer<string>.Default ? StringComparer.Ordinal : it;
+    }
 
     /// <returns>Null if no reader could find them again.</returns>
     internal string? NameOf(Comparers actual) =>
@@ -57,7 +63,7 @@ internal sealed class ComparerNames(Comparers defaults, Func<Comparers> usual, (
 
     private string? NameOf(object? comparer, object? standard)
     {
-        if (ReplicatedModel.IsSameComparer(comparer, standard))
+        if (AreAlike(comparer, standard))
         {
             return Default;
         }

@@ -178,7 +178,8 @@ internal static class GroupOpening
         if (context.Machine is IReleasedMachine typed)
         {
             typed.SeedRandom(context.Options.Group);
-            var skipped = new SkippedEntries(context, typed, context.EngineOptions.Memory?.NotesOf(context.Id));
+            var skipped = new SkippedEntries(
+                context, typed, context.EngineOptions.HasDirectory, context.EngineOptions.Memory?.NotesOf(context.Id));
             var replay = new ReplayRecord(context, isEnabled: context.EngineOptions.HasDirectory);
             stages = stages.Add(new GroupReleases(group, typed, skipped, replay));
         }

@@ -68,10 +68,10 @@ internal sealed unsafe class CommandMarker
     private volatile CommandNotes _notes;
 
     /// <param name="notes">Used if there is no file.</param>
-    internal CommandMarker(GroupContext group, CommandNotes notes, ulong build)
+    internal CommandMarker(GroupContext group, bool hasDirectory, CommandNotes notes, ulong build)
     {
         _notes = notes;
-        if (group.EngineOptions.HasDirectory)
+        if (hasDirectory)
         {
             Map(group);
         }
@@ -113,7 +113,7 @@ internal sealed unsafe class CommandMarker
     /// <summary>The group has been deleted.</summary>
     internal static void Delete(EngineOptions options, uint group)
     {
-        if (options.HasDirectory)
+        if (File.Exists(PathOf(options, group)))
         {
             File.Delete(PathOf(options, group));
         }

@@ -20,10 +20,10 @@ internal sealed class SkippedEntries
     private bool _isUnrecorded;
 
     /// <param name="notes">Null unless the engine runs in memory.</param>
-    internal SkippedEntries(GroupContext group, IReleasedMachine machine, CommandNotes? notes)
+    internal SkippedEntries(GroupContext group, IReleasedMachine machine, bool hasDirectory, CommandNotes? notes)
     {
         (_group, _notes) = (group, notes);
-        Marker = new CommandMarker(group, notes ?? new(), ReleaseNegotiation.BuildOf(machine));
+        Marker = new CommandMarker(group, hasDirectory, notes ?? new(), ReleaseNegotiation.BuildOf(machine));
         RanIndex = ulong.Max(group.RanIndex, Marker.AppliedBefore);
         string path = Path.Combine(group.EngineOptions.Directory, FileName);
         _recorded = notes?.Skipped ?? (File.Exists(path) ? File.ReadAllLines(path) : []);

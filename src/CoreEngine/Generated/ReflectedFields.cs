@@ -5,8 +5,9 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Reflection;
 using System.Text.Json;
+using CoreEngine.Typed.Codecs;
 
-namespace CoreEngine.Typed.Codecs;
+namespace CoreEngine.Generated;
 
 /// <summary>Compares the fields that the generator saw with those that a type has in this process.</summary>
 internal static class ReflectedFields
@@ -112,25 +113,4 @@ internal static class ReflectedFields
 
     private static InvalidOperationException Refuse(Type type, string field, string reason) =>
         new($"{type.Name}.{DeclaredName(field)} cannot be stored, because {reason}");
-}
-
-/// <summary>A codec for code that learns a field's type only at run time.</summary>
-internal interface IBoxable
-{
-    Type Type { get; }
-
-    Codec<object?> Box();
-}
-
-internal sealed class BoxedCodec<T>(Codec<T> inner) : Codec<object?>
-{
-    internal override void Write(JsonSink sink, object? value) => inner.Write(sink, (T)value!);
-
-    internal override object? Read(ref Utf8JsonReader reader, JsonUse use) => inner.Read(ref reader, use);
-
-    internal override object? Copy(object? value, int depth) => inner.Copy((T)value!, depth);
-
-    internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
-
-    internal override Shape Describe(ShapeTable shapes, bool allowsNull) => inner.Describe(shapes);
 }

@@ -180,7 +180,7 @@ internal static class GroupOpening
             typed.SeedRandom(context.Options.Group);
             var skipped = new SkippedEntries(
                 context, typed, context.EngineOptions.HasDirectory, context.EngineOptions.Memory?.NotesOf(context.Id));
-            var replay = new ReplayRecord(context, isEnabled: context.EngineOptions.HasDirectory);
+            var replay = new ReplayRecord(context, context.EngineOptions.Memory?.NotesOf(context.Id));
             stages = stages.Add(new GroupReleases(group, typed, skipped, replay));
         }
 

@@ -50,6 +50,9 @@ internal sealed class CommandNotes
     internal MarkerPage Page;
 
     internal string[] Skipped { get; set; } = [];
+
+    /// <summary>Stands for the file that a replay is checked against.</summary>
+    internal byte[]? Replay { get; set; }
 }
 
 /// <summary>Keeps a <see cref="MarkerPage"/> in a mapped file. A write is a plain store, which the operating system

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Runtime.InteropServices;
 using System.Threading;
@@ -16,14 +17,17 @@ namespace CoreEngine.Releases;
 /// last comparison, and the outcomes of the last commands.</summary>
 /// <remarks>It is not synced, because an older record is as true, and a torn one fails its checksum. Thread-safe.
 /// </remarks>
-internal sealed class ReplayRecord : IDisposable
+[SuppressMessage("Design", "CA1001", Justification = "the group closes it when it stops")]
+internal sealed class ReplayRecord
 {
     /// <summary>Index, stamp, digest, hash, format, whether the hash is conclusive, and the CRC-32C of these.</summary>
     private const int StateBytes = (4 * sizeof(ulong)) + (3 * sizeof(uint));
     private const int DoubtOffset = 48;
     private const int OutcomesOffset = 64;
+    private const int Bytes = OutcomesOffset + (CommandOutcome.Window * CommandOutcome.Bytes);
 
     private readonly GroupContext _group;
+    private readonly CommandNotes? _notes;
     private readonly (ulong Index, ulong Stamp, StateReport Report)? _state;
     private readonly Lock _lock = new();
     private FileStream? _file;
@@ -33,18 +37,17 @@ internal sealed class ReplayRecord : IDisposable
     private bool _hasFailed;
     private ulong _differsAt;
 
-    /// <param name="isEnabled">There is a data directory.</param>
-    internal ReplayRecord(GroupContext group, bool isEnabled)
+    /// <param name="notes">Null unless the engine runs in memory.</param>
+    internal ReplayRecord(GroupContext group, CommandNotes? notes)
     {
-        _group = group;
-        Path = isEnabled ? PathOf(group.EngineOptions, group.Id) : null;
-        if (!File.Exists(Path))
+        (_group, _notes) = (group, notes);
+        Path = group.EngineOptions.HasDirectory ? PathOf(group.EngineOptions, group.Id) : null;
+        if ((File.Exists(Path) ? File.ReadAllBytes(Path) : notes?.Replay) is not { } bytes)
         {
             return;
         }
 
-        byte[] bytes = File.ReadAllBytes(Path);
-        Array.Resize(ref bytes, OutcomesOffset + (CommandOutcome.Window * CommandOutcome.Bytes));
+        Array.Resize(ref bytes, Bytes);
         _state = Parse(bytes);
         _isValid = _state is not null;
         if (_isValid)
@@ -58,7 +61,7 @@ internal sealed class ReplayRecord : IDisposable
         }
     }
 
-    /// <summary>Null if nothing is recorded.</summary>
+    /// <summary>Null without a data directory.</summary>
     internal string? Path { get; }
 
     /// <summary>By index, modulo the window. Null if there is no record, or once it is no longer needed.</summary>
@@ -69,6 +72,8 @@ internal sealed class ReplayRecord : IDisposable
 
     /// <summary>The comparison at which the replay gave another state, or 0.</summary>
     internal ulong DiffersAt => Volatile.Read(ref _differsAt);
+
+    private static byte[] NoState => Encode(0, 0, new(0, 0, 0, IsConclusive: false));
 
     /// <summary>The group has been deleted.</summary>
     internal static void Delete(EngineOptions options, uint group)
@@ -134,7 +139,7 @@ internal sealed class ReplayRecord : IDisposable
         }
     }
 
-    public void Dispose()
+    internal void Close()
     {
         lock (_lock)
         {
@@ -176,11 +181,16 @@ internal sealed class ReplayRecord : IDisposable
     private void WriteDoubt(ulong index)
     {
         DoubtedAt = index;
-        Write(DoubtOffset, MemoryMarshal.AsBytes([index]), syncs: true);
+        Write(DoubtOffset, MemoryMarshal.AsBytes([index]));
     }
 
-    private void Write(int offset, ReadOnlySpan<byte> bytes, bool syncs = false)
+    private void Write(int offset, ReadOnlySpan<byte> bytes)
     {
+        if (_notes is not null)
+        {
+            bytes.CopyTo((_notes.Replay ??= [.. NoState, .. new byte[Bytes - StateBytes]]).AsSpan(offset));
+        }
+
         if (Path is null || bytes.IsEmpty)
         {
             return;
@@ -190,15 +200,9 @@ internal sealed class ReplayRecord : IDisposable
         {
             lock (_lock)
             {
-                if (_isClosed)
+                if (!_isClosed)
                 {
-                    return;
-                }
-
-                RandomAccess.Write(Open(Path), bytes, offset);
-                if (syncs)
-                {
-                    RandomAccess.FlushToDisk(_handle!);
+                    RandomAccess.Write(Open(Path), bytes, offset);
                 }
             }
         }
@@ -222,7 +226,7 @@ internal sealed class ReplayRecord : IDisposable
         if (!_isValid)
         {
             RandomAccess.SetLength(_handle, 0);
-            RandomAccess.Write(_handle, Encode(0, 0, new(0, 0, 0, IsConclusive: false)), 0);
+            RandomAccess.Write(_handle, NoState, 0);
             _isValid = true;
         }
 

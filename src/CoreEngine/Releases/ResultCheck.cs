@@ -74,7 +74,7 @@ internal sealed class ResultCheck(
         }
     }
 
-    internal void Close() => record.Dispose();
+    internal void Close() => record.Close();
 
     /// <summary>No thread is inside the state machine.</summary>
     /// <param name="isCaughtUp">See <see cref="ReleaseNegotiation.IsCaughtUp"/>.</param>

@@ -33,12 +33,6 @@ public partial class ChangedCommandTests
         Assert.True(service.HasLogged(3, "declare an application version"));
         await service.ExpectAsync(10, 1, 2);
 
-        // Its database has the other result, and an engine in memory forgets that at a restart.
-        if (kind == StateKind.Sqlite)
-        {
-            await service.RebuildAsync(3);
-        }
-
         await service.DeployAsync<OldChange>(new(), 3);
         await service.ExpectAsync(10);
     }

@@ -86,12 +86,12 @@ public class DivergenceTests
     }
 
     [SimulatedFact]
-    public async Task A_release_that_replays_the_log_differently_stops_at_its_first_replica()
+    public async Task A_setting_that_replays_the_log_differently_changes_no_result()
     {
         await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
+        Assert.Equal("15", (await service.SendAsync(2, new Deposit(5))).Reply);
         await service.DeployAsync<Change>(new() { Fee = 1 }, 2);
-        Assert.Matches("diverged", await service.FaultAsync(2));
-        await service.ExpectAsync(10, 1, 3);
+        await service.ExpectAsync(15);
     }
 
     [SimulatedFact]

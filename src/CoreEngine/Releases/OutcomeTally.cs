@@ -1,8 +1,9 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Protocol.Releases;
 
-namespace CoreEngine.Protocol.Releases;
+namespace CoreEngine.Releases;
 
 /// <summary>Counts the members' logged outcomes for and against those that a replica has computed for one batch.
 /// </summary>

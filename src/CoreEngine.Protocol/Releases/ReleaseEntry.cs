@@ -1,6 +1,5 @@
 using System;
 using System.Buffers.Binary;
-using System.Runtime.InteropServices;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
@@ -115,18 +114,14 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
         if (Action >= ReleaseAction.Confirm)
         {
             target.Varint((ulong)Outcomes.Length);
-            target.Raw(MemoryMarshal.AsBytes(Outcomes.AsSpan()));
+            target.Raw(CommandOutcome.BytesOf(Outcomes));
         }
 
         return target.Written;
     }
 
-    private static CommandOutcome[] ReadOutcomes(ref FieldReader reader)
-    {
-        var outcomes = new CommandOutcome[reader.Number(CommandOutcome.Window)];
-        reader.Fixed(outcomes.Length * CommandOutcome.Bytes).CopyTo(MemoryMarshal.AsBytes(outcomes.AsSpan()));
-        return outcomes;
-    }
+    private static CommandOutcome[] ReadOutcomes(ref FieldReader reader) =>
+        CommandOutcome.ReadAll(reader.Fixed((int)reader.Number(CommandOutcome.Window) * CommandOutcome.Bytes));
 }
 
 /// <summary>The release of the application that a replica runs.</summary>

@@ -63,6 +63,9 @@ public sealed partial class ReplicatedModel : IAlarms
     {
         _target = new Target<TCommand>(machine, wrap);
         machine.Methods = this;
+
+        // An outbox's own commands have no reply.
+        machine.FormOf = static call => call?.ReplyForm;
     }
 
     /// <summary>Passes on the settings of <see cref="ReplicatedAttribute"/>, before any member is added.</summary>

@@ -178,9 +178,9 @@ internal static class GroupOpening
         if (context.Machine is IReleasedMachine typed)
         {
             typed.SeedRandom(context.Options.Group);
-            var skipped = new SkippedEntries(
-                context, typed, context.EngineOptions.HasDirectory, context.EngineOptions.Memory?.NotesOf(context.Id));
-            var replay = new ReplayRecord(context, context.EngineOptions.Memory?.NotesOf(context.Id));
+            CommandNotes? notes = context.EngineOptions.Memory?.NotesOf(context.Id);
+            var skipped = new SkippedEntries(context, typed, context.EngineOptions.HasDirectory, notes);
+            var replay = new ReplayRecord(context, context.EngineOptions.HasDirectory, notes);
             stages = stages.Add(new GroupReleases(group, typed, skipped, replay));
         }
 

@@ -251,7 +251,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             _comparison.Propose(_ledger, _negotiation.Members, _rebuilds.HeldSince, _results.IsMixed);
         }
 
-        _resting?.TakeIfIdle(_group.EngineOptions.HasDirectory ? Announcement : null, _outbox);
+        _resting?.TakeIfIdle(Announcement, _outbox);
         if (_runtime.Snapshots.Signed?.Agreement is { } agreement)
         {
             EqualizeSnapshots(agreement);

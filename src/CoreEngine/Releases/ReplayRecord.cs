@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
-using System.Runtime.InteropServices;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -38,10 +37,10 @@ internal sealed class ReplayRecord
     private ulong _differsAt;
 
     /// <param name="notes">Null unless the engine runs in memory.</param>
-    internal ReplayRecord(GroupContext group, CommandNotes? notes)
+    internal ReplayRecord(GroupContext group, bool hasDirectory, CommandNotes? notes)
     {
         (_group, _notes) = (group, notes);
-        Path = group.EngineOptions.HasDirectory ? PathOf(group.EngineOptions, group.Id) : null;
+        Path = hasDirectory ? PathOf(group.EngineOptions, group.Id) : null;
         if ((File.Exists(Path) ? File.ReadAllBytes(Path) : notes?.Replay) is not { } bytes)
         {
             return;
@@ -53,7 +52,7 @@ internal sealed class ReplayRecord
         if (_isValid)
         {
             DoubtedAt = BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(DoubtOffset));
-            Outcomes = [.. MemoryMarshal.Cast<byte, CommandOutcome>(bytes.AsSpan(OutcomesOffset))];
+            Outcomes = CommandOutcome.ReadAll(bytes.AsSpan(OutcomesOffset));
         }
         else
         {
@@ -176,12 +175,14 @@ internal sealed class ReplayRecord
     }
 
     private void WriteOutcomes(int slot, ReadOnlySpan<CommandOutcome> outcomes) =>
-        Write(OutcomesOffset + (slot * CommandOutcome.Bytes), MemoryMarshal.AsBytes(outcomes));
+        Write(OutcomesOffset + (slot * CommandOutcome.Bytes), CommandOutcome.BytesOf(outcomes));
 
     private void WriteDoubt(ulong index)
     {
         DoubtedAt = index;
-        Write(DoubtOffset, MemoryMarshal.AsBytes([index]));
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, index);
+        Write(DoubtOffset, bytes);
     }
 
     private void Write(int offset, ReadOnlySpan<byte> bytes)

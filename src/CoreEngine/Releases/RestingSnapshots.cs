@@ -39,7 +39,7 @@ internal sealed class RestingSnapshots(
     /// <inheritdoc cref="DelaysStop" path="/param"/>
     internal void TakeIfIdle(LedgerMember? own, ReleaseOutbox outbox)
     {
-        if (comparison.LastCommandNs == _idleSinceNs || own is null
+        if (comparison.LastCommandNs == _idleSinceNs || own is null || !comparison.IsRecorded
             || !outbox.HasReached(comparison.LastCommandNs + StateComparison.IdleNs))
         {
             return;

@@ -5,7 +5,6 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
@@ -43,7 +42,7 @@ internal sealed class ResultCheck(
     /// <summary>Acknowledged outcomes that the others should learn, until the log has them.</summary>
     private ReleaseEntry? _testimony;
 
-    /// <summary>The index of this start's announcement. The replica ran earlier commands after the others did.</summary>
+    /// <summary>The index of this start's announcement. It ran earlier commands after the others did.</summary>
     private ulong _liveAfter = ulong.MaxValue;
 
     /// <summary>The record has the outcomes up to this index.</summary>
@@ -208,7 +207,8 @@ internal sealed class ResultCheck(
     {
         _members = _group.Configuration;
         LedgerMember[] known = [.. _ledger.Members.Where(it => _members.Find(it.Replica) is not null)];
-        bool isMixed = _ledger.Secret is not null && HasPeers && Array.Exists(known, it => it.Release.Build != own.Build);
+        bool isMixed = _ledger.Secret is not null && HasPeers
+            && Array.Exists(known, it => it.Release.Build != own.Build);
         _seniorBuild = isMixed ? known.MinBy(static it => it.ChangedAt)!.Release.Build : null;
         _awaitsSenior |= !isMixed;
     }
@@ -229,7 +229,7 @@ internal sealed class ResultCheck(
         (_, OutcomeTally tally, ulong counted, long sinceNs) =
             _held ?? (first, new(first, outcomes.Last, Needed(), at => outcomes[at]), first - 1, _group.Shard.Now);
         while (tally is { IsConfirmed: false, Refutation: null }
-            && _group.Suffix.TryRange(counted + 1, _group.Frontiers.Committed, 256, int.MaxValue, out SuffixRange range))
+            && _group.Suffix.TryRange(counted + 1, _group.Frontiers.Committed, 256, int.MaxValue, out var range))
         {
             Count(tally, _group.Suffix.Bytes(range));
             counted += (ulong)range.Count;

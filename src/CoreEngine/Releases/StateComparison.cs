@@ -80,6 +80,9 @@ internal sealed class StateComparison(
     /// <summary>Monotonic nanoseconds; 0 before the first command.</summary>
     internal long LastCommandNs { get; private set; }
 
+    /// <summary>Every start rebuilds the state from a data directory.</summary>
+    internal bool IsRecorded => replay is not null;
+
     private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
 
     internal void Count(int commands)
@@ -178,7 +181,7 @@ internal sealed class StateComparison(
         }
 
         // A lone replica compares only with its next replay.
-        if (_probe is null && (members.Length > 1 || replay is not null) && group.Options.DigestEvery != 0
+        if (_probe is null && (members.Length > 1 || IsRecorded) && group.Options.DigestEvery != 0
             && (IsAwaited(ledger, members, heldSince) || IsDue(ledger, members, isMixed))
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
@@ -278,7 +281,7 @@ internal sealed class StateComparison(
             return _isUnchecked && outbox.HasReached(_comparedNs + (isPlainRestart ? PauseNs : SecondNs / 4));
         }
 
-        long quietNs = replay is not null ? long.Min(QuietNs, LastCommandNs + IdleNs - _comparedNs) : QuietNs;
+        long quietNs = IsRecorded ? long.Min(QuietNs, LastCommandNs + IdleNs - _comparedNs) : QuietNs;
         long waitNs = _commands < group.Options.DigestEvery && !isMixed ? quietNs : 0;
         if (HasStraggler(ledger, members))
         {

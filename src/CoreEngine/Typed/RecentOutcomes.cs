@@ -45,7 +45,8 @@ internal sealed class RecentOutcomes(IReleasedMachine machine)
     /// <summary>The index of the last command; 0 if none has run on this state.</summary>
     internal ulong Last { get; private set; }
 
-    internal CommandOutcome this[ulong index] => index <= Last && Last - index < Window ? Ring[index % Window] : default;
+    internal CommandOutcome this[ulong index] =>
+        index <= Last && Last - index < Window ? Ring[index % Window] : default;
 
     /// <summary>A snapshot has replaced the state.</summary>
     internal void Reset(long stateBytes)

@@ -4,7 +4,6 @@ using System.Numerics;
 using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
-using CoreEngine.Generated;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
 
@@ -20,7 +19,6 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private readonly CommandRandom _random = new();
     private readonly ApplyCursor _cursor = new();
     private RecentOutcomes? _outcomes;
-    private ReplyForm? _replyForm;
     private ulong _groupId;
     private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
@@ -36,6 +34,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         _replies = replies;
         CommandSerializer = commands;
         ReplySerializer = (replies as IJsonFormat<TReply>)?.ForReplies(() => Rules) ?? replies;
+        ReplyForm? form = replies is Codec<TReply> codec ? new(codec.Describe(new(JsonUse.Reply))) : null;
+        FormOf = _ => form;
     }
 
     /// <summary>The group's application version at the applied index. Use it in queries.</summary>
@@ -64,9 +64,11 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     RecentOutcomes? IReleasedMachine.Outcomes
     {
         get => _outcomes;
-        set => (_outcomes, _replyForm) =
-            (value, _replies is Codec<TReply> codec ? new(codec.Describe(new(JsonUse.Reply))) : null);
+        set => _outcomes = value;
     }
+
+    /// <summary>Gives null for a reply that the application's serializer may write in several ways.</summary>
+    internal Func<TReply, ReplyForm?> FormOf { get; set; }
 
     internal object? Methods { get; set; }
 
@@ -245,7 +247,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private protected ReadOnlySpan<byte> Conclude(scoped in CommandContext context, TReply reply, bool isReplyWanted)
     {
         Current = null;
-        ReplyForm? form = _outcomes is null ? null : reply is Invocation call ? call.ReplyForm : _replyForm;
+        ReplyForm? form = _outcomes is null ? null : FormOf(reply);
         ReadOnlySpan<byte> bytes = isReplyWanted || form is not null ? Encode(reply, context.Index) : default;
         _outcomes?.Add(context, bytes, form);
         return bytes;

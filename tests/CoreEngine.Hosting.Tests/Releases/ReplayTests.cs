@@ -72,8 +72,9 @@ public sealed partial class ReplayTests : IAsyncLifetime
             await RestartAllAsync(replicas, _rules with { Places = 2 });
             await ExpectPausedAsync();
             await Ambient.Delay(3000);
-            Assert.False((await _cluster.Group<Course>().QueryAsync(static it => it.State.Count, Read.Local)).IsGranted);
-            Assert.Equal(RefusalCode.ReplicaPaused, (await _cluster.Group<Course>().EnrolAsync("x")).Receipt.Refusal.Code);
+            IGroup<Course> course = _cluster.Group<Course>();
+            Assert.False((await course.QueryAsync(static it => it.State.Count, Read.Local)).IsGranted);
+            Assert.Equal(RefusalCode.ReplicaPaused, (await course.EnrolAsync("x")).Receipt.Refusal.Code);
         }
 
         await RestartAllAsync(replicas, _rules with { Places = 4 });

@@ -1,3 +1,4 @@
+using System;
 using System.Runtime.InteropServices;
 
 namespace CoreEngine.Protocol.Releases;
@@ -33,6 +34,16 @@ internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fi
 
     internal static CommandOutcome Of(ulong index, ulong stamp, Fingerprint reply, Fingerprint state) =>
         new(Mix(index, stamp) ^ Mix(reply.Bits, state.Bits), reply, state);
+
+    internal static ReadOnlySpan<byte> BytesOf(ReadOnlySpan<CommandOutcome> outcomes) =>
+        MemoryMarshal.AsBytes(outcomes);
+
+    internal static CommandOutcome[] ReadAll(ReadOnlySpan<byte> bytes)
+    {
+        var outcomes = new CommandOutcome[bytes.Length / Bytes];
+        bytes.CopyTo(MemoryMarshal.AsBytes(outcomes.AsSpan()));
+        return outcomes;
+    }
 
     internal bool IsOf(ulong index, ulong stamp) => Entry == Mix(index, stamp);
 

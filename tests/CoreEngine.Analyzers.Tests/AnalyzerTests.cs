@@ -118,6 +118,16 @@ public class AnalyzerTests
     }
 
     [Fact]
+    public async Task A_nullable_number_can_have_a_default() => Assert.Empty(await AnalyzeAsync(
+        """
+        [Replicated] partial class Till
+        {
+            [Command] public void Pay(double? rate = 0.5, float? least = float.NaN, decimal? fee = 1m) { }
+        }
+        """,
+        ""));
+
+    [Fact]
     public void An_edit_inside_a_method_keeps_the_generated_file()
     {
         GeneratorDriver driver = CSharpGeneratorDriver.Create(new ReplicatedGenerator());

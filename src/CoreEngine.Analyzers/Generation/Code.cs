@@ -22,17 +22,8 @@ internal static class Code
 
     internal static string Of(string text) => SymbolDisplay.FormatLiteral(text, quote: true);
 
-    internal static string Constant(object? value, ITypeSymbol type) => value switch
-    {
-        null => "default",
-        float single => Constant((double)single, type),
-        double.NaN => $"({Of(type)})double.NaN",
-        double.PositiveInfinity => $"({Of(type)})double.PositiveInfinity",
-        double.NegativeInfinity => $"({Of(type)})double.NegativeInfinity",
-        double number => FormattableString.Invariant($"({Of(type)})({number:G17}d)"),
-        decimal number => FormattableString.Invariant($"({Of(type)})({number}m)"),
-        _ => $"({Of(type.WithoutNullable()!)})({SymbolDisplay.FormatPrimitive(value, true, false)})",
-    };
+    internal static string Constant(object? value, ITypeSymbol type) =>
+        value is null ? "default" : $"({Of(type.WithoutNullable()!)})({Literal(value)})";
 
     internal static string List(IEnumerable<string> items) => string.Join(", ", items);
 
@@ -57,4 +48,15 @@ internal static class Code
          from symbol in symbols
          select symbol.Attribute(attribute)?.ConstructorArguments.FirstOrDefault().Value)
         .OfType<string>().FirstOrDefault();
+
+    private static string Literal(object value) => value switch
+    {
+        float single => Literal((double)single),
+        double.NaN => "double.NaN",
+        double.PositiveInfinity => "double.PositiveInfinity",
+        double.NegativeInfinity => "double.NegativeInfinity",
+        double number => FormattableString.Invariant($"{number:G17}d"),
+        decimal number => FormattableString.Invariant($"{number}m"),
+        _ => SymbolDisplay.FormatPrimitive(value, true, false)!,
+    };
 }

@@ -145,6 +145,6 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
 
         using var document = JsonDocument.Parse(fitted, JsonTree.Deep);
         JsonOutput.Write(writer, (document.RootElement, Structure, baseline, peers), static (json, it) =>
-            new CommandFitter(json).Write(it.RootElement, "command", it.Structure, it.baseline!, it.peers));
+            new CommandFitter(json).Write(it.RootElement, CommandFitter.Root, it.Structure, it.baseline!, it.peers));
     }
 }

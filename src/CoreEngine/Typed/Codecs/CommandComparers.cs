@@ -21,7 +21,7 @@ internal readonly struct CommandComparers(Utf8JsonWriter writer, uint replica)
         using (var writer = new Utf8JsonWriter(output))
         {
             var root = new JsonCursor(json);
-            new CommandComparers(writer, replica).Write(ref root, own, reader);
+            new CommandComparers(writer, replica).Write(ref root, CommandFitter.Root, own, reader);
         }
 
         return output.WrittenMemory;
@@ -31,18 +31,18 @@ internal readonly struct CommandComparers(Utf8JsonWriter writer, uint replica)
         own is not null && own.IsSorted == theirs?.IsSorted && own.Name != theirs.Name;
 
     /// <summary>0.6.0 reads no mark. It takes the usual comparer, and promises no other for an interface.</summary>
-    private string? Fit(string mark, ShapeComparer own, Shape reader) => reader.Comparer switch
+    private string? Fit(string mark, string path, ShapeComparer own, Shape reader) => reader.Comparer switch
     {
         _ when reader.Kind == Shape.Opaque => mark,
         null when mark == own.Name || own.IsOfInterface => null,
         { } theirs when mark.Split('/').All(it => ComparerNames.IsOfFramework(it) || theirs.Known.Contains(it)) => mark,
         _ => throw new CommandRefusedException(
             new Refusal(RefusalCode.NotDeployed, replica),
-            $"Replica {replica} runs a release that cannot read a collection with the comparer '{mark}'. Retry when "
+            $"Replica {replica} runs a release that cannot read '{path}' with the comparer '{mark}'. Retry when "
             + "all replicas run this release."),
     };
 
-    private void Write(ref JsonCursor value, Shape own, Shape other)
+    private void Write(ref JsonCursor value, string path, Shape own, Shape other)
     {
         if (value.Kind is not (JsonValueKind.Object or JsonValueKind.Array) || own.Kind == Shape.Opaque)
         {
@@ -52,18 +52,18 @@ internal readonly struct CommandComparers(Utf8JsonWriter writer, uint replica)
 
         string? found = own.Comparer is not null && ComparerMark.TryEnter(ref value, out string? name) ? name : null;
         string? mark = found ?? (Differ(own.Comparer, other.Comparer) ? own.Comparer!.Name : null);
-        mark = mark is null ? null : Fit(mark, own.Comparer!, other);
+        mark = mark is null ? null : Fit(mark, path, own.Comparer!, other);
         ComparerMark.Begin(writer, mark);
         if (value.Kind == JsonValueKind.Object)
         {
-            WriteMembers(ref value, value.CaseIn(own) ?? Shape.Any, value.CaseIn(other) ?? Shape.Any);
+            WriteMembers(ref value, path, value.CaseIn(own) ?? Shape.Any, value.CaseIn(other) ?? Shape.Any);
         }
         else
         {
             writer.WriteStartArray();
             while (value.NextItem())
             {
-                Write(ref value, own.Item, other.Item);
+                Write(ref value, path, own.Item, other.Item);
             }
 
             writer.WriteEndArray();
@@ -73,7 +73,7 @@ internal readonly struct CommandComparers(Utf8JsonWriter writer, uint replica)
         ComparerMark.Leave(ref value, found);
     }
 
-    private void WriteMembers(ref JsonCursor value, Shape own, Shape other)
+    private void WriteMembers(ref JsonCursor value, string path, Shape own, Shape other)
     {
         writer.WriteStartObject();
         while (value.NextMember(out ReadOnlySpan<byte> written))
@@ -82,6 +82,7 @@ internal readonly struct CommandComparers(Utf8JsonWriter writer, uint replica)
             writer.WritePropertyName(name);
             Write(
                 ref value,
+                own.Kind == Shape.Map ? path : CommandFitter.PathOf(path, name),
                 own.ValueOf(own.Members.GetValueOrDefault(name)),
                 other.ValueOf(other.Members.GetValueOrDefault(name)));
         }

@@ -13,8 +13,14 @@ namespace CoreEngine.Typed.Codecs;
 /// </remarks>
 internal readonly struct CommandFitter(Utf8JsonWriter writer)
 {
+    /// <summary>The name of the whole value in a refusal.</summary>
+    internal const string Root = "command";
+
     /// <summary>The baseline of a part that was added later.</summary>
     private static readonly Shape Added = new(Shape.Object);
+
+    /// <summary>Names a member in a refusal. A tuple's Item1 alone would not identify it.</summary>
+    internal static string PathOf(string owner, string name) => owner == Root ? name : $"{owner}.{name}";
 
     /// <summary>Finds the readers whose shapes differ. The baseline is null if commands need no fitting.</summary>
     internal static (Shape? Baseline, Reader[] Peers) FindOthers(Shape own, CommandReaders readers)
@@ -50,7 +56,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
 
         if (value.ValueKind == JsonValueKind.Object && own.Kind == Shape.Object)
         {
-            WriteObject(value, own, baseline, peers);
+            WriteObject(value, name, own, baseline, peers);
         }
         else if (value.ValueKind != JsonValueKind.Null && own.IsCollection)
         {
@@ -92,7 +98,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         writer.WriteEndObject();
     }
 
-    private void WriteObject(JsonElement value, Shape own, Shape baseline, Reader[] peers)
+    private void WriteObject(JsonElement value, string path, Shape own, Shape baseline, Reader[] peers)
     {
         writer.WriteStartObject();
         string? tag = null;
@@ -121,14 +127,16 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
             : string.CompareOrdinal(left.Name, right.Name));
         foreach ((_, string name, JsonElement member) in members)
         {
-            WriteMember(member, name, own.Members[name], baseline, peers);
+            // Only a peer can refuse, so the path is not built without one.
+            WriteMember(member, name, peers is [] ? name : PathOf(path, name), own.Members[name], baseline, peers);
         }
 
         RequireMissing(value, own, peers);
         writer.WriteEndObject();
     }
 
-    private void WriteMember(JsonElement value, string name, ShapeMember own, Shape baseline, Reader[] peers)
+    private void WriteMember(
+        JsonElement value, string name, string path, ShapeMember own, Shape baseline, Reader[] peers)
     {
         ShapeMember? first = baseline.Members.GetValueOrDefault(name);
         Reader? lacking = null;
@@ -147,8 +155,8 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
             return;
         }
 
-        writer.WritePropertyName(lacking is { } peer ? throw Refuse(peer, $"the member '{name}'") : name);
-        Write(value, name, own.Shape, BaselineOf(first, baseline), inner);
+        writer.WritePropertyName(lacking is { } peer ? throw Refuse(peer, $"the member '{path}'") : name);
+        Write(value, path, own.Shape, BaselineOf(first, baseline), inner);
     }
 
     private static Shape BaselineOf(ShapeMember? member, Shape owner) =>

@@ -101,6 +101,12 @@ public sealed partial class ComparerTests
     }
 
     [Fact]
+    public void A_reply_is_refused_if_its_items_would_merge() => Assert.Contains(
+        "now equal",
+        Assert.Throws<JsonException>(() => Loose.Methods.Names.Result.Deserialize("""["ann","Ann"]"""u8)).Message,
+        StringComparison.Ordinal);
+
+    [Fact]
     public async Task A_changed_initializer_converts_its_member_unless_items_would_merge()
     {
         (Exact exact, Loose loose) = (new(), new());
@@ -316,5 +322,8 @@ public sealed partial class ComparerTests
 
         [Command]
         public bool Add(string name) => _names.Add(name);
+
+        [Query]
+        public HashSet<string> Names() => _names;
     }
 }

@@ -95,7 +95,8 @@ internal sealed class CollectionCodec<T, TItem>(
         }
 
         T value = Comparers is null ? create(all) : Comparers.Create(all, mark);
-        return isOrdered || use is not (JsonUse.State or JsonUse.Value) || items(value)!.Count() == all.Count
+        bool mayMerge = use is JsonUse.Command or JsonUse.OldCommand || (use == JsonUse.Reply && typeof(T).IsInterface);
+        return isOrdered || mayMerge || items(value)!.Count() == all.Count
             ? value
             : throw new JsonException("Two of its items are now equal, so one would be lost.");
     }

@@ -39,7 +39,7 @@ internal enum ReleaseAction : byte
     /// <summary>Ends the skip that began at the basis. Body: the name of the alarm that was there, or none.</summary>
     EndSkip,
 
-    /// <summary>No member runs the release whose alarm was skipped at the basis, so that alarm may run again.</summary>
+    /// <summary>No member runs a release whose alarm was skipped at the basis, so that alarm may run again.</summary>
     ResumeAlarm,
 
     /// <summary>Body: the outcomes of a batch that a replica holds back. Basis: the index of the first.</summary>

@@ -248,6 +248,7 @@ internal sealed class ReleaseLedger
         }
 
         _members.Add(new(replica, release, index, changedAt, before?.Report));
+        Skips.Suspect(release.Build);
         ChangedAt = ulong.Max(ChangedAt, changedAt);
         Baseline = IsStrict && Baseline.Length == 0 ? release.Shape : Baseline;
     }

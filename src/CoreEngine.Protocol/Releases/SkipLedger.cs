@@ -9,8 +9,8 @@ namespace CoreEngine.Protocol.Releases;
 /// <summary>An alarm whose commands are rejected, because an operator has skipped one.</summary>
 /// <param name="Name">In UTF-8.</param>
 /// <param name="Index">The entry that was skipped.</param>
-/// <param name="Build">The release in which it failed.</param>
-internal sealed record SuspendedAlarm(byte[] Name, ulong Index, ulong Build);
+/// <param name="Builds">The releases that ran when it failed, or while it was skipped.</param>
+internal sealed record SuspendedAlarm(byte[] Name, ulong Index, ulong[] Builds);
 
 /// <summary>The part of the <see cref="ReleaseLedger"/> that says which commands are rejected without being run.
 /// </summary>
@@ -20,8 +20,11 @@ internal sealed class SkipLedger
     internal const int AlarmBytesMax = 1024;
     private const int AlarmsMax = 64;
 
+    /// <summary>Enough for each member to run one release at the failure, and another at the restart.</summary>
+    private const int BuildsMax = 2 * Limits.ReplicasMax;
+
     private readonly List<SuspendedAlarm> _alarms = [];
-    private ulong _build;
+    private ulong[] _builds = [];
 
     /// <summary>Every command from this index on is skipped, until <see cref="End"/>; 0 if none is.</summary>
     internal ulong From { get; private set; }
@@ -38,23 +41,37 @@ internal sealed class SkipLedger
         var skips = new SkipLedger
         {
             From = reader.Number(),
-            _build = reader.Number(),
+            _builds = ReadBuilds(ref reader),
             Command = reader.Bytes(AlarmBytesMax).ToArray(),
         };
         for (ulong left = reader.Number(AlarmsMax); left > 0 && reader.IsValid; left--)
         {
-            skips._alarms.Add(new(reader.Bytes(AlarmBytesMax).ToArray(), reader.Number(), reader.Number()));
+            skips._alarms.Add(new(reader.Bytes(AlarmBytesMax).ToArray(), reader.Number(), ReadBuilds(ref reader)));
         }
 
         return skips;
     }
 
-    /// <param name="build">The release that the members ran at that index.</param>
-    internal void Begin(ulong index, ReadOnlySpan<byte> command, ulong build)
+    /// <param name="members">The ledger's members at that index.</param>
+    internal void Begin(ulong index, ReadOnlySpan<byte> command, IReadOnlyList<LedgerMember> members)
     {
         Invariant.Holds(From == 0);
         Invariant.Holds(index != 0);
-        (From, _build, Command) = (index, build, command.Length <= AlarmBytesMax ? command.ToArray() : []);
+        (From, Command) = (index, command.Length <= AlarmBytesMax ? command.ToArray() : []);
+        foreach (LedgerMember member in members)
+        {
+            Suspect(member.Release.Build);
+        }
+    }
+
+    /// <summary>A release that runs during a skip is no fix, because one that had fixed the command would need no
+    /// token. It may have failed there in a replay, which the log does not show.</summary>
+    internal void Suspect(ulong build)
+    {
+        if (From != 0 && _builds.Length < BuildsMax && Array.IndexOf(_builds, build) < 0)
+        {
+            _builds = [.. _builds, build];
+        }
     }
 
     /// <param name="alarm">The name of the alarm that the first command was; empty if it was none.</param>
@@ -63,10 +80,10 @@ internal sealed class SkipLedger
         Invariant.Holds(From != 0);
         if (!alarm.IsEmpty && _alarms.Count < AlarmsMax)
         {
-            _alarms.Add(new(alarm.ToArray(), From, _build));
+            _alarms.Add(new(alarm.ToArray(), From, _builds));
         }
 
-        (From, _build, Command) = (0, 0, []);
+        (From, _builds, Command) = (0, [], []);
     }
 
     /// <summary>Lets the alarm that was skipped at this index run again, if it is still suspended.</summary>
@@ -75,14 +92,34 @@ internal sealed class SkipLedger
     internal void Write(ByteBuffer target)
     {
         target.Varint(From);
-        target.Varint(_build);
+        WriteBuilds(target, _builds);
         target.Bytes(Command);
         target.Varint((ulong)_alarms.Count);
         foreach (SuspendedAlarm alarm in _alarms)
         {
             target.Bytes(alarm.Name);
             target.Varint(alarm.Index);
-            target.Varint(alarm.Build);
+            WriteBuilds(target, alarm.Builds);
+        }
+    }
+
+    private static ulong[] ReadBuilds(ref FieldReader reader)
+    {
+        ulong[] builds = new ulong[reader.Number(BuildsMax)];
+        for (int i = 0; i < builds.Length; i++)
+        {
+            builds[i] = reader.Number();
+        }
+
+        return builds;
+    }
+
+    private static void WriteBuilds(ByteBuffer target, ulong[] builds)
+    {
+        target.Varint((ulong)builds.Length);
+        foreach (ulong build in builds)
+        {
+            target.Varint(build);
         }
     }
 }

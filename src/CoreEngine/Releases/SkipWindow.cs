@@ -49,9 +49,15 @@ internal sealed class SkipWindow(GroupContext group, Applier applier, SkippedEnt
             : [.. ledger.Skips.Alarms.Select(static it => Encoding.UTF8.GetString(it.Name))];
     }
 
-    /// <param name="members">Those that have a state machine; empty until the replica has caught up.</param>
+    /// <param name="members">Those that have a state machine; empty until the replica has announced itself. A skip
+    /// waits for that, so that it records this release.</param>
     internal void Step(ReleaseLedger ledger, uint[] members)
     {
+        if (members is [])
+        {
+            return;
+        }
+
         SkipLedger skips = ledger.Skips;
         if (skips.From != 0 && outbox.IsDue(ReleaseAction.EndSkip, skips.From))
         {
@@ -59,7 +65,7 @@ internal sealed class SkipWindow(GroupContext group, Applier applier, SkippedEnt
             outbox.Propose(new(ReleaseAction.EndSkip, group.Shard.Replica, skips.From) { Alarm = alarm });
         }
 
-        if (skips.Alarms is not [] && members is not [] && FindReplaced(ledger, members) is { } fixedAlarm
+        if (skips.Alarms is not [] && FindReplaced(ledger, members) is { } fixedAlarm
             && outbox.IsDue(ReleaseAction.ResumeAlarm, fixedAlarm.Index))
         {
             outbox.Propose(new(ReleaseAction.ResumeAlarm, group.Shard.Replica, fixedAlarm.Index));
@@ -68,13 +74,13 @@ internal sealed class SkipWindow(GroupContext group, Applier applier, SkippedEnt
 
     private static SuspendedAlarm? FindReplaced(ReleaseLedger ledger, uint[] members) =>
         ledger.Skips.Alarms.FirstOrDefault(alarm => Array.TrueForAll(
-            members, replica => ledger.Find(replica) is { } member && member.Release.Build != alarm.Build));
+            members, replica => ledger.Find(replica) is { } member && !alarm.Builds.Contains(member.Release.Build)));
 
     /// <remarks>The secret shows that no member runs an engine that lacks the entries for this.</remarks>
     private void Begin(ReadOnlySpan<byte> record, ReleaseLedger ledger)
     {
         RecordHeader header = RecordHeader.Read(record);
-        if (!skipped.Names(header.Index) || ledger is not { Secret: not null, Skips.From: 0, Members: [.., var newest] }
+        if (!skipped.Names(header.Index) || ledger is not { Secret: not null, Skips.From: 0 }
             || !EntryCodec.TryRead(header, record, out Entry entry)
             || !skipped.TrySkipRest(header.Index, entry.Stamp, isStored: header.Index <= applier.ResumeIndex))
         {
@@ -83,7 +89,7 @@ internal sealed class SkipWindow(GroupContext group, Applier applier, SkippedEnt
 
         ReadOnlySpan<byte> command =
             (entry.Flags & EntryFlags.Packed) == 0 ? entry.Payload : new DecompressedCommands().Restore(entry.Payload);
-        ledger.Skips.Begin(header.Index, command, newest.Release.Build);
+        ledger.Skips.Begin(header.Index, command, ledger.Members);
         LedgerChanged(ledger);
         group.Report(LogEvent.CommandFailed, $"skipping the commands from index {header.Index} up to the restart");
         group.Control.Signal();

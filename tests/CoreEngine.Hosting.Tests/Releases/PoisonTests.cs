@@ -184,10 +184,70 @@ public sealed partial class PoisonTests : IAsyncLifetime
             await RestartAsync();
         }
 
-        (_version, _fail) = (1, static _ => { });
+        await ExpectResumedAsync(101);
+    }
+
+    [SimulatedTheory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task An_alarm_that_fails_during_a_deployment_is_suspended_in_both_releases(int restarted)
+    {
+        await StartAsync(3);
+        _cluster.Settings["Groups:till:MaxApplicationVersion"] = "0";
+        await _cluster.StopAsync(1);
+        _version = 1;
+        await _cluster.StartAsync(1);
+        _ = await HostCluster.CommitAsync(key => First.ScheduleAsync(key));
+        string token = TokensIn(await FaultAsync())[0];
+
+        _version = restarted;
+        await RestartAsync(token);
+        await ExpectSuspendedAsync("Charge");
+        _version = 1 - restarted;
         await RestartAsync();
-        await Ambient.Delay(60_000);
-        await ExpectAsync(101);
+        await ExpectSuspendedAsync("Charge");
+        await ExpectResumedAsync(101);
+    }
+
+    [SimulatedTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task An_alarm_stays_suspended_in_a_release_that_was_meant_to_fix_it(int replicas)
+    {
+        await StartAsync(replicas);
+        _ = await First.ScheduleAsync();
+        _ = await FaultAsync();
+        (_version, _cluster.Settings["Groups:till:MaxApplicationVersion"]) = (1, "0");
+        await RestartAsync();
+
+        await RestartAsync(TokensIn(await FaultAsync())[0]);
+        await ExpectSuspendedAsync("Charge");
+        await ExpectResumedAsync(101);
+    }
+
+    [SimulatedTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_sound_alarm_that_is_due_with_a_bad_one_still_runs(int replicas)
+    {
+        await StartAsync(replicas);
+        _ = await First.ScheduleBothAsync(isBillSound: true);
+        await RestartAsync(TokensIn(await FaultAsync())[0]);
+        await Ambient.Delay(5000);
+        await ExpectAsync(1001);
+    }
+
+    [SimulatedTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Each_bad_alarm_gets_a_token_and_a_suspension_of_its_own(int replicas)
+    {
+        await StartAsync(replicas);
+        _ = await First.ScheduleBothAsync(isBillSound: false);
+        await RestartAsync(TokensIn(await FaultAsync())[0]);
+        await RestartAsync(TokensIn(await FaultAsync())[0]);
+        await ExpectSuspendedAsync("Charge", "Bill");
+        await ExpectResumedAsync(1101);
     }
 
     [SimulatedFact]
@@ -253,6 +313,22 @@ public sealed partial class PoisonTests : IAsyncLifetime
         }
     }
 
+    private async Task ExpectSuspendedAsync(params string[] alarms)
+    {
+        await Ambient.Delay(30_000);
+        await ExpectAsync(1);
+        string problems = string.Join('\n', All.SelectMany(it => _cluster.Group<Till>(it).Group.Problems));
+        Assert.All(alarms, alarm => Assert.Matches($"'{alarm}'[^;]*suspended", problems));
+    }
+
+    private async Task ExpectResumedAsync(long total)
+    {
+        (_version, _fail) = (2, static _ => { });
+        await RestartAsync();
+        await Ambient.Delay(60_000);
+        await ExpectAsync(total);
+    }
+
     internal sealed record Rules(int Version, long Bad, Action Fail);
 
     [Replicated]
@@ -260,6 +336,8 @@ public sealed partial class PoisonTests : IAsyncLifetime
     {
         private long _total;
         private DateTimeOffset? _due;
+        private DateTimeOffset? _billDue;
+        private bool _isBillSound;
 
         protected override int ApplicationVersion => rules.Version;
 
@@ -276,6 +354,10 @@ public sealed partial class PoisonTests : IAsyncLifetime
         [Command]
         public void Schedule(CommandContext context) => _due = context.Time.AddSeconds(1);
 
+        [Command]
+        public void ScheduleBoth(bool isBillSound, CommandContext context) =>
+            (_due, _billDue, _isBillSound) = (context.Time.AddSeconds(1), context.Time.AddSeconds(1), isBillSound);
+
         [Query]
         public long Total() => _total;
 
@@ -286,6 +368,16 @@ public sealed partial class PoisonTests : IAsyncLifetime
         {
             (_total, _due) = (_total + 100, null);
             rules.Fail();
+        }
+
+        [Alarm(nameof(_billDue))]
+        private void Bill()
+        {
+            (_total, _billDue) = (_total + 1000, null);
+            if (!_isBillSound)
+            {
+                rules.Fail();
+            }
         }
     }
 

@@ -8,20 +8,28 @@ namespace CoreEngine.Protocol.Releases;
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct Fingerprint(uint Format, uint Hash)
 {
+    private const uint WholeState = 2;
+
     /// <summary>Stands for the reply of a rejected command, whose wording a release may change.</summary>
     internal static Fingerprint Rejection => new(2, 0);
+
+    internal bool IsWholeState => (Format & WholeState) != 0;
 
     internal ulong Bits => ((ulong)Format << 32) | Hash;
 
     /// <summary>Its format is odd, so it is neither none nor a rejection.</summary>
     internal static Fingerprint Of(ulong format, ulong hash) => unchecked(new((uint)format | 1, (uint)hash));
 
-    internal bool IsComparableTo(Fingerprint other) => Format != 0 && Format == other.Format;
+    /// <param name="isWhole">It covers all of the state.</param>
+    internal static Fingerprint OfState(ulong format, ulong hash, bool isWhole) =>
+        Of((format << 2) | (isWhole ? WholeState : 0), hash);
+
+    internal bool DiffersFrom(Fingerprint other) => Format == other.Format && Hash != other.Hash;
 }
 
 /// <summary>What a command gave on one replica. The default says nothing.</summary>
 /// <param name="Seal">Ties the other fields to one log entry, so that a stale or torn outcome matches no other.</param>
-/// <param name="State">Of the whole state after the command, if that was cheap to hash.</param>
+/// <param name="State">Of the state's small fields after the command, if they were hashed.</param>
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fingerprint State)
 {
@@ -47,12 +55,11 @@ internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fi
 
     internal bool IsOf(ulong index, ulong stamp) => Entry == Mix(index, stamp);
 
-    /// <summary>Equal states outweigh the replies, which may then be worded differently.</summary>
+    /// <summary>Equal whole states outweigh the replies, which may then be worded differently.</summary>
     internal bool DiffersFrom(CommandOutcome other) => this != other && Entry == other.Entry
         && ((Reply == Fingerprint.Rejection) != (other.Reply == Fingerprint.Rejection)
-            || (State.IsComparableTo(other.State)
-                ? State != other.State
-                : Reply.IsComparableTo(other.Reply) && Reply != other.Reply));
+            || State.DiffersFrom(other.State)
+            || (Reply.DiffersFrom(other.Reply) && !(State.IsWholeState && State == other.State)));
 
     private static ulong Mix(ulong left, ulong right)
     {

@@ -93,7 +93,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
             Alarm = action == ReleaseAction.EndSkip ? reader.Bytes(SkipLedger.AlarmBytesMax).ToArray() : null,
             Outcomes = action >= ReleaseAction.Confirm ? ReadOutcomes(ref reader) : [],
         };
-        return reader.IsComplete ? entry : null;
+        return reader.IsComplete && (entry.Outcomes is [] || entry.Basis <= long.MaxValue) ? entry : null;
     }
 
     internal ReadOnlySpan<byte> ToBytes()

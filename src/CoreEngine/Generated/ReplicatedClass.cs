@@ -67,5 +67,7 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
 
     private protected override bool MayGrow(Invocation command) => !command.FreesMemory;
 
+    private protected override FieldSummary? HashFields() => _snapshots.HashFields(StateMigrations.Count);
+
     private protected override void RecordInitialState() => _snapshots.Prepare();
 }

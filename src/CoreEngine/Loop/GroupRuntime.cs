@@ -241,7 +241,12 @@ internal sealed class GroupRuntime : IGroupControl
     internal void ReleaseBuffers()
     {
         Proposals.ReleaseBuffers();
-        Log.ReleaseBuffers();
+
+        // The check of a batch's results looks ahead in the log's cache.
+        if (Applier.Gate is not { MayHold: true } || Frontiers.Applied == Frontiers.Committed)
+        {
+            Log.ReleaseBuffers();
+        }
     }
 
     /// <summary>Makes this turn's changes visible to other threads.</summary>

@@ -49,12 +49,11 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _window = new SkipWindow(group, _applier, skipped, _outbox);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose, AcceptsSecret);
-        var outcomes = new RecentOutcomes(machine);
-        _comparison = new StateComparison(
-            group, _outbox, _applier.Store is null && replay.Path is not null ? replay : null, outcomes);
-        _results = new ResultCheck(runtime, outcomes, replay, _outbox, _negotiation.Own, _comparison, Pause);
+        var outcomes = new RecentOutcomes(machine, replay.Outcomes);
+        _comparison = new(group, _outbox, _applier.Store is null && replay.Path is not null ? replay : null);
+        _results = new ResultCheck(runtime, outcomes, replay, _outbox, _negotiation, _comparison, Pause);
         (machine.Outcomes, _applier.Gate) = group.Options.DigestEvery == 0 ? default : (outcomes, _results);
-        _results.Start();
+        _results.Start(ulong.Max(skipped.RanIndex, skipped.Marker.Read().UnknownUpTo));
         _resting = _applier.Store is null ? new(group, runtime.Snapshots, machine, _comparison) : null;
         runtime.DelaysStop = _resting is null ? null : () => _resting.DelaysStop(Announcement);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
@@ -128,7 +127,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     }
 
     /// <summary>An entry about releases forms a batch of its own, unless the replica pauses or stops at it.</summary>
-    /// <remarks>A confirmation does not, because each batch that it cut off would need another.</remarks>
     public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, scoped ref int count)
     {
         Rise = null;
@@ -156,7 +154,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             var flags = (EntryFlags)RecordHeader.Read(rest).Flags;
             bool isControl = (flags & EntryFlags.Key) == EntryFlags.SessionControl;
             if (isControl && ReleaseEntry.IsIn(rest, out Entry entry)
-                && entry.Payload is not [(byte)ReleaseAction.Confirm, ..])
+                && !_results.MayJoinBatch(entry.Payload, RecordHeader.IndexOf(rest)))
             {
                 if (count == 0 && TryExecute(entry, RecordHeader.IndexOf(rest), RecordHeader.TermOf(rest)))
                 {
@@ -351,7 +349,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             return TryRaise(entry, new CommandContext(index, term, record.Stamp) { ApplicationVersion = entry.Value });
         }
 
-        if (entry.Action == ReleaseAction.Testify)
+        if (entry.Action >= ReleaseAction.Confirm)
         {
             return _results.TryPass(entry, index);
         }
@@ -442,7 +440,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             Divergence.Stop(
                 _group,
                 $"this replica of group '{_group.Name}' has stopped because {divergence}. Nothing was deleted, and a "
-                + "restart does not clear this. Find what is not deterministic or what a release has changed, then "
+                + "restart may not clear this. Find what is not deterministic or what a release has changed, then "
                 + $"start this replica once with {_group.Options.RebuildAdvice}");
         }
 
@@ -477,7 +475,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
         _negotiation.LedgerChanged(_ledger);
         _window.LedgerChanged(_ledger);
-        _results.LedgerChanged(_ledger, _negotiation.IsCaughtUp);
+        _results.LedgerChanged(_ledger);
         WakeUp();
     }
 

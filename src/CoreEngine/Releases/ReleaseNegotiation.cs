@@ -19,7 +19,7 @@ internal sealed class ReleaseNegotiation(
     Func<ReleaseEntry, bool> mayPropose, Func<bool> acceptsSecret)
 {
     private readonly ShardContext _shard = group.Shard;
-    private readonly Release _own = Describe(group, machine, gate);
+    private Release _own = Describe(group, machine, gate);
     private readonly Shape? _shape = Shape.Parse(gate.Shape);
 
     /// <summary>An announcement up to this index is from an earlier start, or precedes a rebuild.</summary>
@@ -92,6 +92,10 @@ internal sealed class ReleaseNegotiation(
             _shard.Log.RequireFeature(LogFormat.GroupSecrets);
         }
     }
+
+    /// <summary>This start has computed another result than its build did before, as with another setting. It
+    /// announces a build of its own, so that the group checks its results.</summary>
+    internal void Distrust() => _own = _own with { Build = Describe(group, machine, gate).Build ^ (1UL << 31) };
 
     /// <summary>A new announcement tells the other members that the rebuild is over.</summary>
     internal void Rebuilt(ulong index) => _announceAfter = index;

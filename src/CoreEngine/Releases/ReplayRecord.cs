@@ -63,8 +63,11 @@ internal sealed class ReplayRecord
     /// <summary>Null without a data directory.</summary>
     internal string? Path { get; }
 
-    /// <summary>By index, modulo the window. Null if there is no record, or once it is no longer needed.</summary>
-    internal CommandOutcome[]? Outcomes { get; set; }
+    /// <summary>By index, modulo the window. Null if there is no record.</summary>
+    internal CommandOutcome[]? Outcomes { get; }
+
+    /// <summary>The comparison whose state is recorded; 0 if none.</summary>
+    internal ulong ComparedAt => _state?.Index ?? 0;
 
     /// <summary>The entry at which the state became doubtful, or 0.</summary>
     internal ulong DoubtedAt { get; private set; }

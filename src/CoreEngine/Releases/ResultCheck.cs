@@ -19,8 +19,8 @@ namespace CoreEngine.Releases;
 /// <param name="pause">Takes the entry's index, the lowest index of a snapshot that ends the pause, whether to ask for
 /// that snapshot, and the reason.</param>
 internal sealed class ResultCheck(
-    GroupRuntime runtime, RecentOutcomes outcomes, ReplayRecord record, ReleaseOutbox outbox, Release own,
-    StateComparison comparison, Action<ulong, ulong, bool, string> pause) : IResultGate
+    GroupRuntime runtime, RecentOutcomes outcomes, ReplayRecord record, ReleaseOutbox outbox,
+    ReleaseNegotiation negotiation, StateComparison comparison, Action<ulong, ulong, bool, string> pause) : IResultGate
 {
     private const string Causes = "A release has changed what a command does, or a command reads a setting, the clock "
         + "or a random value";
@@ -32,6 +32,9 @@ internal sealed class ResultCheck(
     /// <summary>The build that the members have run for the longest time. Null unless one runs another than this.
     /// </summary>
     private ulong? _seniorBuild;
+
+    /// <summary>Most voters run that build, so some of them are almost surely up.</summary>
+    private bool _isSeniorMajority;
 
     /// <summary>The held batch: its first entry, its tally, the last entry counted, and since when it waits.</summary>
     private (ulong First, OutcomeTally Tally, ulong Counted, long SinceNs)? _held;
@@ -48,20 +51,31 @@ internal sealed class ResultCheck(
     /// <summary>The record has the outcomes up to this index.</summary>
     private ulong _kept;
 
+    /// <summary>An earlier start may have run the commands up to this index, so the record decides on them.</summary>
+    private ulong _ranThrough;
+
+    /// <summary>The commands that were released unconfirmed, to be checked when their confirmation is applied.
+    /// </summary>
+    private (ulong First, ulong Last) _unconfirmed = (1, 0);
+
     public bool MayHold => IsMixed || outcomes.Recorded is not null;
 
     /// <summary>A member runs another build than this replica, and all of them log outcomes.</summary>
     internal bool IsMixed => _seniorBuild is not null;
 
+    private ulong OwnBuild => negotiation.Own.Build;
+
     private bool HasPeers => _group.Configuration.Members.Length > 1;
 
     /// <summary>Before the first entry. Pauses if an earlier start had a doubtful state that no replay can undo.
     /// </summary>
-    internal void Start()
+    /// <param name="ranThrough">No earlier start has run a later command.</param>
+    internal void Start(ulong ranThrough)
     {
+        // Deleting the record accepts whatever the replay gives.
+        _ranThrough = record.Outcomes is null ? ulong.MaxValue : ranThrough;
         bool isStored = runtime.Applier.Store is not null
             || _group.Shard.Snapshots.Newest(_group.Id)?.Manifest.Index >= record.DoubtedAt;
-        (outcomes.Recorded, record.Outcomes) = (runtime.Applier.Store is null ? record.Outcomes : null, null);
         if (record.DoubtedAt != 0 && isStored)
         {
             pause(
@@ -76,11 +90,10 @@ internal sealed class ResultCheck(
     internal void Close() => record.Close();
 
     /// <summary>No thread is inside the state machine.</summary>
-    /// <param name="isCaughtUp">See <see cref="ReleaseNegotiation.IsCaughtUp"/>.</param>
-    internal void LedgerChanged(ReleaseLedger ledger, bool isCaughtUp)
+    internal void LedgerChanged(ReleaseLedger ledger)
     {
         _ledger = ledger;
-        if (isCaughtUp && _liveAfter == ulong.MaxValue && _group.Pause is null)
+        if (negotiation.IsCaughtUp && _liveAfter == ulong.MaxValue && _group.Pause is null)
         {
             (_liveAfter, outcomes.Recorded) = (ledger.Find(_group.Shard.Replica)?.Index ?? 0, null);
             record.ClearDoubt();
@@ -101,46 +114,69 @@ internal sealed class ResultCheck(
     /// <param name="isHealed">A peer's snapshot has ended a pause.</param>
     internal void Restored(bool isHealed)
     {
-        outcomes.Reset(_group.Shard.Snapshots.Newest(_group.Id)?.Manifest.MachineBytes ?? 0);
+        outcomes.Reset(isHealed);
+        _unconfirmed = (1, 0);
         if (isHealed)
         {
             _testimony = null;
+            record.Keep(outcomes.Ring, 1, CommandOutcome.Window);
             record.ClearDoubt();
         }
     }
 
-    /// <summary>Another member has started, and runs the commands that it missed. Tells it what they gave, if its
-    /// build is not the one that ran them. Call it before the ledger has the announcement.</summary>
+    /// <summary>A member has started, and runs the commands that it missed. Tells it what they gave, if its build is
+    /// not the one that ran them. Call it before the ledger has the announcement.</summary>
     internal void Announced(ReleaseEntry entry, ulong index)
     {
-        ulong build = entry.Release!.Build;
-        bool hasChanged = build != own.Build || build != _ledger.Find(entry.Replica)?.Release.Build;
-
-        // With HotStuff it waits for several members, even if they have nothing to tell.
-        if (hasChanged && entry.Replica != _group.Shard.Replica && index > _group.RestartIndex
-            && _ledger.Secret is not null && (outcomes.Last > 0 || !_group.Options.Protocol.TrustsPeers))
+        (ulong build, ulong? before) = (entry.Release!.Build, _ledger.Find(entry.Replica)?.Release.Build);
+        if (index <= _group.RestartIndex || (build == OwnBuild && build == before))
         {
-            _testimony = Entry(ReleaseAction.Testify, 1, index, at => IsSecondHand(at) ? default : outcomes[at]);
+            return;
+        }
+
+        if (entry.Replica != _group.Shard.Replica && _ledger.Secret is not null)
+        {
+            Testify(1, index);
+        }
+        else if (before is not null && !HasPeers && comparison.IsRecorded && outcomes.Last > record.ComparedAt)
+        {
+            _group.Report(
+                LogEvent.ReplayUnchecked,
+                "a new build has replayed commands after the last comparison of the state. Only the latest replies and "
+                + "small fields were checked. Take a snapshot before a deployment that changes a command");
         }
     }
 
-    /// <summary>An entry is about to be applied. Returns false if the replica has paused.</summary>
-    internal bool TryPass(ReleaseEntry testimony, ulong index)
+    /// <summary>Whether an entry is a confirmation that needs no batch of its own. Each batch that it cut off would
+    /// need another. A replica that is too far behind to wait for confirmations applies them instead.</summary>
+    internal bool MayJoinBatch(ReadOnlySpan<byte> payload, ulong index) => payload is [(byte)ReleaseAction.Confirm, ..]
+        && index >= _group.Suffix.FirstCached && _unconfirmed.First > _unconfirmed.Last;
+
+    /// <summary>An entry with outcomes is about to be applied. Returns false if the replica has paused.</summary>
+    internal bool TryPass(ReleaseEntry entry, ulong index)
     {
-        _testimony = (testimony.Replica, testimony.Basis) == (_group.Shard.Replica, _testimony?.Basis)
-            ? null
-            : _testimony;
-        bool counts = index > _group.RestartIndex && _group.Options.Protocol.TrustsPeers;
-        for (int i = 0; counts && i < testimony.Outcomes.Length; i++)
+        bool isTestimony = entry.Action == ReleaseAction.Testify && index > _group.RestartIndex;
+        if (isTestimony)
         {
-            ulong at = testimony.Basis + (ulong)i;
-            if (IsSecondHand(at) && testimony.Outcomes[i].DiffersFrom(outcomes[at]))
-            {
-                Contradicted(testimony.Replica, at, testimony.Outcomes[i], index);
-                return false;
-            }
+            _testimony = (entry.Replica, entry.Basis) == (_group.Shard.Replica, _testimony?.Basis) ? null : _testimony;
+            _awaitsSenior |= _isSeniorMajority && IsSenior(entry.Replica);
         }
 
+        ulong at = entry.Basis;
+        foreach (CommandOutcome told in _group.Options.Protocol.TrustsPeers ? entry.Outcomes : [])
+        {
+            bool isOpen = (at >= _unconfirmed.First && at <= _unconfirmed.Last) || (isTestimony && IsSecondHand(at));
+            if (isOpen && told.DiffersFrom(outcomes.Computed(at)))
+            {
+                Contradicted(entry.Replica, at, told, index);
+                return false;
+            }
+
+            at++;
+        }
+
+        ulong end = ulong.Min(index, entry.Basis + (ulong)entry.Outcomes.Length);
+        _unconfirmed.First = ulong.Max(_unconfirmed.First, end);
         return true;
     }
 
@@ -168,11 +204,12 @@ internal sealed class ResultCheck(
             Doubt(
                 index, recorded, last,
                 $"replaying the log gave another result at index {index} than before the restart",
-                "Restart with the earlier release and settings, and take a snapshot before you change them");
+                "Restart with the release and settings that ran it, and take a snapshot before you change them");
             return false;
         }
 
-        if (IsMixed && outcomes.Last >= first && outcomes.Last > _group.RestartIndex && !IsConfirmed(first, last))
+        bool isNew = outcomes.Last >= first && outcomes.Last > ulong.Min(_ranThrough, _group.RestartIndex);
+        if (IsMixed && isNew && !IsConfirmed(first, last))
         {
             return false;
         }
@@ -191,31 +228,47 @@ internal sealed class ResultCheck(
         }
 
         // If the builds differ in a result, it is best that the new one pauses and the deployment halts.
-        long graceNs = _awaitsSenior && own.Build != _seniorBuild ? _group.Shard.LeaderlessTimeoutNs / 4 : 0;
+        long graceNs = !_awaitsSenior || OwnBuild == _seniorBuild ? 0
+            : _isSeniorMajority ? _group.Shard.ProposalTimeoutNs / 2
+            : _group.Shard.LeaderlessTimeoutNs / 4;
         _held = _group.Pause is null ? _held : null;
         if (_held is { } held && outbox.HasReached(held.SinceNs + graceNs)
             && outbox.IsDue(ReleaseAction.Confirm, held.First))
         {
-            outbox.Propose(Entry(ReleaseAction.Confirm, held.First, outcomes.Last, at => outcomes[at]));
+            outbox.Propose(Entry(ReleaseAction.Confirm, held.First, outcomes.Last, outcomes.Computed));
         }
     }
 
     /// <summary>This replica ran the command after others had, and has no record that it ran it before.</summary>
-    private bool IsSecondHand(ulong index) => index > outcomes.LastRecorded && index < _liveAfter;
+    private bool IsSecondHand(ulong index) => index >= outcomes.UnrecordedFrom && index < _liveAfter;
+
+    private bool IsSenior(uint replica) => _ledger.Find(replica)?.Release.Build == _seniorBuild;
+
+    /// <summary>With HotStuff a member waits for several others, even if they have nothing to tell.</summary>
+    private void Testify(ulong first, ulong last)
+    {
+        ReleaseEntry entry = Entry(ReleaseAction.Testify, first, last, at => IsSecondHand(at) ? default : outcomes[at]);
+        bool isNeeded =
+            !_group.Options.Protocol.TrustsPeers || Array.Exists(entry.Outcomes, static it => it != default);
+        _testimony = isNeeded ? entry : _testimony;
+    }
 
     private void ReadMembers()
     {
         _members = _group.Configuration;
         LedgerMember[] known = [.. _ledger.Members.Where(it => _members.Find(it.Replica) is not null)];
         bool isMixed = _ledger.Secret is not null && HasPeers
-            && Array.Exists(known, it => it.Release.Build != own.Build);
+            && Array.Exists(known, it => it.Release.Build != OwnBuild);
         _seniorBuild = isMixed ? known.MinBy(static it => it.ChangedAt)!.Release.Build : null;
         _awaitsSenior |= !isMixed;
+        uint[] voters = [.. from member in _members.Members.ToArray() where member.MayLead select member.Replica];
+        int seniors = voters.Count(it => it == _group.Shard.Replica ? OwnBuild == _seniorBuild : IsSenior(it));
+        _isSeniorMajority = isMixed && 2 * seniors > voters.Length;
     }
 
     private void Keep()
     {
-        if (_liveAfter != ulong.MaxValue && outcomes.Last > _kept && runtime.Applier.Store is null)
+        if (_liveAfter != ulong.MaxValue && outcomes.Last > _kept)
         {
             record.Keep(outcomes.Ring, _kept + 1, outcomes.Last);
             _kept = outcomes.Last;
@@ -227,7 +280,7 @@ internal sealed class ResultCheck(
     {
         bool isNew = _held is null;
         (_, OutcomeTally tally, ulong counted, long sinceNs) =
-            _held ?? (first, new(first, outcomes.Last, Needed(), at => outcomes[at]), first - 1, _group.Shard.Now);
+            _held ?? (first, new(first, outcomes.Last, Needed(), outcomes.Computed), first - 1, _group.Shard.Now);
         while (tally is { IsConfirmed: false, Refutation: null }
             && _group.Suffix.TryRange(counted + 1, _group.Frontiers.Committed, 256, int.MaxValue, out var range))
         {
@@ -241,9 +294,21 @@ internal sealed class ResultCheck(
             return false;
         }
 
-        if (tally.IsConfirmed || !CanWait(counted))
+        if (tally.IsConfirmed)
         {
-            _awaitsSenior = tally.Supporters.All(it => _ledger.Find(it)?.Release.Build == _seniorBuild);
+            _awaitsSenior = tally.Supporters.All(IsSenior);
+            if (!_awaitsSenior && _isSeniorMajority && OwnBuild == _seniorBuild && _testimony is null)
+            {
+                // The others have stopped waiting for this build, and will do so again when they hear from it.
+                Testify(outcomes.Last, outcomes.Last);
+            }
+
+            return true;
+        }
+
+        if (!CanWait(counted))
+        {
+            _unconfirmed = (_unconfirmed.First > _unconfirmed.Last ? first : _unconfirmed.First, outcomes.Last);
             return true;
         }
 
@@ -257,8 +322,7 @@ internal sealed class ResultCheck(
         return false;
     }
 
-    /// <summary>False if the log could not bring the answer before this replica applies more. The comparison of states
-    /// then finds a difference.</summary>
+    /// <summary>False if the log could not bring the answer before this replica applies more.</summary>
     private bool CanWait(ulong counted) =>
         counted + 1 >= _group.Suffix.FirstCached && !runtime.Snapshots.IsInstalling && !_group.Shard.IsLogFull
         && outbox.Obstacle.Code is not (RefusalCode.LogFull or RefusalCode.NotSigningMember)
@@ -294,7 +358,7 @@ internal sealed class ResultCheck(
     private void Contradicted(uint replica, ulong index, CommandOutcome right, ulong last) => Doubt(
         index, right, last,
         $"the command at index {index} gave another result here than on replica {replica}",
-        "Restart with the release and settings that gave that result. To change what a command does, declare an "
+        $"Restart with the release and settings that replica {replica} had. To change what a command does, declare an "
         + "application version");
 
     /// <summary>Another build would differ again at the next command, so it waits for the operator.</summary>
@@ -303,6 +367,11 @@ internal sealed class ResultCheck(
         record.Doubt(index, right);
         _group.Report(LogEvent.ReplayDiffers, difference);
         bool heals = HasPeers && (!IsMixed || _group.Options.Rebuild);
+        if (heals && !IsMixed)
+        {
+            negotiation.Distrust();
+        }
+
         string peers = heals ? " It waits for the snapshot of a peer that has the acknowledged state."
             : HasPeers ? $" To take a peer's state, start it with {_group.Options.RebuildAdvice}."
             : "";

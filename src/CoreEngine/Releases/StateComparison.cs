@@ -4,7 +4,6 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Snapshots;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Releases;
 
@@ -13,8 +12,7 @@ namespace CoreEngine.Releases;
 /// <remarks>The reports are log entries, and a diverged replica never applies the one that completes its verdict. So a
 /// restart arrives at the same verdict, and only another replica's snapshot leads past it.</remarks>
 /// <param name="replay">Null unless every start rebuilds the state from a data directory.</param>
-internal sealed class StateComparison(
-    GroupContext group, ReleaseOutbox outbox, ReplayRecord? replay, RecentOutcomes outcomes)
+internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, ReplayRecord? replay)
 {
     private const long SecondNs = 1_000_000_000;
 
@@ -295,11 +293,6 @@ internal sealed class StateComparison(
     {
         _stateBytes = probe.Error is null ? probe.Bytes : _stateBytes;
         Measured = probe.Bytes > 0 ? probe : Measured;
-        if (probe is { Bytes: > 0, Report.IsConclusive: true })
-        {
-            outcomes.Measured(probe.Bytes, probe.CommandBytes);
-        }
-
         if (probe.Error is null)
         {
             group.ClearProblem(LogEvent.CallbackFailed);

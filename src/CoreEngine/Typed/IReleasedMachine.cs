@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using CoreEngine.Apply;
 using CoreEngine.Protocol.Sessions;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Typed;
 
@@ -38,6 +39,9 @@ internal interface IReleasedMachine : ITypedMachine
 
     /// <summary>On the state machine's thread. Null if the application supplies its own snapshots.</summary>
     IComparableState? CaptureComparable();
+
+    /// <summary>On the state machine's thread. Null unless it is a replicated class in memory.</summary>
+    FieldSummary? HashFields();
 
     /// <summary>On the state machine's thread, for one that keeps its state in memory.</summary>
     void Raise(in VersionRise rise);

@@ -1,5 +1,4 @@
 using System;
-using System.Threading;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Typed.Codecs;
@@ -9,67 +8,56 @@ namespace CoreEngine.Typed;
 /// <summary>The outcomes of a state machine's latest commands, which other runs of these commands must repeat.
 /// </summary>
 /// <remarks>The state machine's thread adds them, and the shard's thread reads them between two batches.</remarks>
-internal sealed class RecentOutcomes(IReleasedMachine machine)
+/// <param name="earlier">The <see cref="Ring"/> of the previous start, or null.</param>
+internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]? earlier)
 {
     private const int Window = CommandOutcome.Window;
 
-    /// <summary>A reply may show nothing of what its command did. So a state up to this size is hashed too.</summary>
-    private const long SmallStateBytes = 128 * 1024;
-
-    // The budget for those hashes covers a burst of 64 for a tiny state, and then eight in each second.
+    // A reply may show nothing of what its command did, so the state's small fields are hashed too. The budget for that
+    // covers a burst of 64 commands for a tiny state, and then eight in each second.
     private const long HashOverheadBytes = 8 * 1024;
     private const long BudgetBytesMax = 512 * 1024;
     private const long BudgetBytesPerMs = 64;
 
-    /// <summary>Only a replicated class in memory gives equal hashes for equal states, at any entry.</summary>
-    private readonly bool _hashesState = machine is { Methods: not null } and not IPersistentStateMachine;
-
-    /// <summary>Assumes that the state has grown by its commands since it was measured.</summary>
-    private long _smallUntilCommandBytes = SmallStateBytes;
-
     /// <summary>By the commands' timestamps, in milliseconds: when the budget is whole again.</summary>
     private long _refilledAt;
 
-    /// <summary>By index, modulo the window.</summary>
-    internal CommandOutcome[] Ring => field ??= new CommandOutcome[Window];
+    /// <summary>By index, modulo the window. The outcome of another entry in a slot matches nothing.</summary>
+    internal CommandOutcome[] Ring { get => field ??= new CommandOutcome[Window]; private set; } =
+        earlier is null ? null! : [.. earlier];
 
-    /// <summary>The <see cref="Ring"/> of the previous start, while the log is replayed.</summary>
-    internal CommandOutcome[]? Recorded { get; set; }
+    /// <summary>What a replay must repeat. Null once it is over, and for a database, which replays almost nothing.
+    /// </summary>
+    internal CommandOutcome[]? Recorded { get; set; } = machine is IPersistentStateMachine ? null : earlier;
 
     /// <summary>The first command that did not repeat its recorded outcome, and that outcome.</summary>
     internal (ulong Index, CommandOutcome Outcome)? Difference { get; private set; }
 
-    /// <summary>The last command that has a recorded outcome; 0 if none had.</summary>
-    internal ulong LastRecorded { get; private set; }
+    /// <summary>From this index on, the commands that this start has run have no recorded outcome.</summary>
+    internal ulong UnrecordedFrom { get; private set; } = ulong.MaxValue;
 
     /// <summary>The index of the last command; 0 if none has run on this state.</summary>
     internal ulong Last { get; private set; }
 
-    internal CommandOutcome this[ulong index] =>
-        index <= Last && Last - index < Window ? Ring[index % Window] : default;
+    /// <summary>May be from an earlier start, or of another entry.</summary>
+    internal CommandOutcome this[ulong index] => Ring[index % Window];
+
+    /// <summary>The entry that this start has last run in each slot of the ring.</summary>
+    private ulong[] Indexes => field ??= new ulong[Window];
+
+    /// <summary>The outcome that this start has computed for an entry, or the default.</summary>
+    internal CommandOutcome Computed(ulong index) => Indexes[index % Window] == index ? this[index] : default;
 
     /// <summary>A snapshot has replaced the state.</summary>
-    internal void Reset(long stateBytes)
-    {
-        (Last, Difference) = (0, null);
-        Measured(stateBytes, machine.CommandBytes);
-    }
-
-    /// <summary>Any thread: the state had a size when the state machine had read so many bytes of commands.</summary>
-    internal void Measured(long stateBytes, long commandBytes) =>
-        Volatile.Write(ref _smallUntilCommandBytes, commandBytes + SmallStateBytes - stateBytes);
+    internal void Reset(bool wasDoubtful) =>
+        (Last, Difference, UnrecordedFrom, Ring) = (0, null, ulong.MaxValue, wasDoubtful ? null! : Ring);
 
     /// <summary>Call it right after the command. A database may run the commands of a batch again.</summary>
     /// <param name="reply">Begins with its status. Empty if it was not serialized.</param>
     /// <param name="form">Null if the application's serializer may write equal replies differently.</param>
     internal void Add(in CommandContext context, ReadOnlySpan<byte> reply, ReplyForm? form)
     {
-        (ulong index, CommandOutcome[] ring) = (context.Index, Ring);
-        for (ulong gap = ulong.Max(Last + 1, index - ulong.Min(index, Window - 1)); gap < index; gap++)
-        {
-            ring[gap % Window] = default;
-        }
-
+        ulong index = context.Index;
         CommandOutcome before = Recorded?[index % Window] ?? default;
         bool isRecorded = Recorded is not null && before.IsOf(index, context.Stamp);
         Fingerprint result = reply switch
@@ -79,27 +67,27 @@ internal sealed class RecentOutcomes(IReleasedMachine machine)
                 form.Hash(json),
             _ => default,
         };
-        bool hashes = _hashesState && (isRecorded ? before.State != default : CanAffordHash(context));
-        var outcome = CommandOutcome.Of(index, context.Stamp, result, hashes ? HashState(context) : default);
-        (ring[index % Window], Last) = (outcome, index);
-        if (isRecorded)
+        long nowMs = (long)(context.Stamp >> 16);
+        bool hashes = isRecorded ? before.State != default : _refilledAt - nowMs < BudgetBytesMax / BudgetBytesPerMs;
+        var outcome = CommandOutcome.Of(index, context.Stamp, result, hashes ? HashState(nowMs) : default);
+        (Ring[index % Window], Indexes[index % Window], Last) = (outcome, index, index);
+        UnrecordedFrom = isRecorded ? index + 1 : ulong.Min(UnrecordedFrom, index);
+        if (isRecorded && outcome.DiffersFrom(before))
         {
-            LastRecorded = index;
-            Difference ??= outcome.DiffersFrom(before) ? (index, before) : null;
+            Difference ??= (index, before);
         }
     }
 
-    private static long MillisecondsOf(in CommandContext context) => context.Time.ToUnixTimeMilliseconds();
-
-    private bool CanAffordHash(in CommandContext context) => machine.CommandBytes < _smallUntilCommandBytes
-        && _refilledAt - MillisecondsOf(context) < BudgetBytesMax / BudgetBytesPerMs;
-
-    private Fingerprint HashState(in CommandContext context)
+    private Fingerprint HashState(long nowMs)
     {
-        StateSummary state = machine.CaptureComparable()!.Hash(CancellationToken.None);
-        Measured(state.IsConclusive ? state.Bytes : SmallStateBytes, machine.CommandBytes);
-        _refilledAt =
-            long.Max(_refilledAt, MillisecondsOf(context)) + ((state.Bytes + HashOverheadBytes) / BudgetBytesPerMs);
-        return state.IsConclusive ? Fingerprint.Of(unchecked((ulong)state.Format << 1), state.Hash) : default;
+        if (machine.HashFields() is not { } state)
+        {
+            _refilledAt = long.MaxValue;
+            return default;
+        }
+
+        _refilledAt = long.Max(_refilledAt, nowMs) + ((state.Bytes + HashOverheadBytes) / BudgetBytesPerMs);
+        return Fingerprint.OfState(
+            state.Format, JsonTree.Mix(state.Hash, ((IStateMachine)machine).StateDigest), state.IsWhole);
     }
 }

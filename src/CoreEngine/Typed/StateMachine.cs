@@ -80,5 +80,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
 
     private protected override bool MayGrow(TCommand command) => !FreesMemory(command);
 
+    private protected override FieldSummary? HashFields() => _snapshots.HashFields(StateMigrations.Count);
+
     private protected override void RecordInitialState() => _snapshots.Prepare();
 }

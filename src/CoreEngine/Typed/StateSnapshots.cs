@@ -42,6 +42,10 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
     /// <summary>A replicated class has its initial state only after its own constructor has run.</summary>
     internal void Prepare() => _ = Json;
 
+    /// <summary>Null unless the state is a replicated class's.</summary>
+    internal FieldSummary? HashFields(int migrations) =>
+        Json?.HashFields() is { } fields ? fields with { Format = fields.Format ^ (uint)migrations } : null;
+
     /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
     internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0)
     {

@@ -133,6 +133,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
 
+    FieldSummary? IReleasedMachine.HashFields() => HashFields();
+
     /// <summary>Runs once on every replica, at the index where the group's version rises. It must be deterministic,
     /// and an exception stops the group.</summary>
     /// <param name="previousVersion">The group's version until now. Versions in between may have been left out.</param>
@@ -146,6 +148,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     private protected virtual IComparableState? CaptureComparable() =>
         ((IStateMachine)this).Capture() as IComparableState;
+
+    private protected virtual FieldSummary? HashFields() => null;
 
     /// <summary>Before the first command. Repeating the call changes nothing.</summary>
     private protected virtual void RecordInitialState()

@@ -3,6 +3,7 @@
 using System;
 using System.IO;
 using System.Linq;
+using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.Extensions.Configuration;
@@ -115,6 +116,51 @@ public partial class ChangedCommandTests
     }
 
     [SimulatedFact]
+    public async Task A_new_field_and_a_large_one_do_not_hide_a_changed_command_in_a_rollout()
+    {
+        await using HostCluster cluster = await StartAsync(3);
+        _ = await HostCluster.CommitAsync(key => cluster.Group<Jar>().WrapAsync(key));
+        await cluster.StopAsync(3);
+        _add = static engine => engine.AddGroup<LeakyJar>("jar");
+        await cluster.StartAllAsync();
+
+        _ = await HostCluster.CommitAsync(key => cluster.Group<Jar>().AddAsync(10, key));
+        await UntilPausedAsync(cluster, 3);
+    }
+
+    [SimulatedFact]
+    public async Task Peers_that_have_restarted_from_snapshots_still_tell_a_member_what_it_missed()
+    {
+        await using HostCluster cluster = await StartAsync(3, closeTimeout: "5s");
+        await cluster.StopAsync(3);
+        _ = await HostCluster.CommitAsync(key => cluster.Group<Jar>().AddAsync(10, key));
+        await Ambient.Delay(500);
+        await Task.WhenAll(cluster.StopAsync(1), cluster.StopAsync(2));
+        _add = static engine => engine.AddGroup<LeakyJar>("jar");
+        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
+        await cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+
+        await cluster.StartAsync(3);
+        await UntilPausedAsync(cluster, 3);
+    }
+
+    [SimulatedFact]
+    public async Task A_skip_does_not_discard_what_a_fixed_release_has_acknowledged()
+    {
+        await using Deployment service = await Deployment.StartAsync<OldChange>(StateKind.Memory, false, new());
+        await service.ExpectAsync(0);
+        await service.DeployAsync<Change>(new() { Unlucky = 99 }, 3);
+        await service.ExpectAsync(0);
+        Task<CommandResult<string>> sent = service.SendAsync(3, new Deposit(Release.Poison));
+        string token = Regex.Match(await service.FaultAsync(1, 2), "[0-9]+-[0-9a-f]{8}").Value;
+        await service.DeployAsync<Change>(new() { Unlucky = 99 }, 2);
+        Assert.Equal("13", (await sent).Reply);
+
+        await service.DeployAsync<OldChange>(new() { Skips = token }, 1);
+        await service.UntilPausedAsync(1);
+    }
+
+    [SimulatedFact]
     public async Task A_reply_may_gain_a_member_in_a_replay_and_in_a_rollout()
     {
         await using HostCluster cluster = await StartAsync(3);
@@ -156,9 +202,10 @@ public partial class ChangedCommandTests
             && it.Description!.Contains("gave another result", StringComparison.Ordinal));
 
     /// <summary>A close timeout of zero leaves the log to be replayed, as a crash does.</summary>
-    private async Task<HostCluster> StartAsync(int replicas)
+    private async Task<HostCluster> StartAsync(int replicas, string closeTimeout = "0")
     {
-        var cluster = new HostCluster(replicas, engine => _add(engine)) { Settings = { ["CloseTimeout"] = "0" } };
+        var cluster = new HostCluster(replicas, engine => _add(engine));
+        cluster.Settings["CloseTimeout"] = closeTimeout;
         await cluster.StartAllAsync();
         return cluster;
     }
@@ -168,8 +215,13 @@ public partial class ChangedCommandTests
     {
         private int _coins;
 
+        public string Paper { get; private set; } = "";
+
         [Command]
         public void Add(int coins) => _coins += coins;
+
+        [Command]
+        public void Wrap() => Paper = new('.', 500_000);
 
         [Command]
         public Receipt Take() => new(--_coins);
@@ -183,21 +235,28 @@ public partial class ChangedCommandTests
     [Replicated]
     internal sealed partial class LeakyJar
     {
+        private readonly int _leak = 1;
         private int _coins;
 
+        public string Paper { get; private set; } = "";
+
         [Command]
-        public void Add(int coins) => _coins += coins - 1;
+        public void Add(int coins) => _coins += coins - _leak;
+
+        [Command]
+        public void Wrap() => Paper = new('.', 500_000);
     }
 
-    /// <summary>Its new field keeps the states from being compared, so only the replies are.</summary>
+    /// <summary>Its command fills a new field, so only the replies could be compared.</summary>
     [Replicated]
     internal sealed partial class LabelledJar
     {
-        private readonly string _label = "jam";
         private int _coins;
 
+        public string? Label { get; private set; }
+
         [Command]
-        public Receipt Take() => new(--_coins, _label);
+        public Receipt Take() => new(--_coins, Label = "jam");
 
         internal sealed record Receipt(int Left, string? Label = null);
     }

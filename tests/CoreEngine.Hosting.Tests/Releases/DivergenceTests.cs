@@ -19,11 +19,16 @@ public class DivergenceTests
         await service.KeepBusyAsync(1, Nothing, () => service[3].Fault is not null);
         Assert.Matches("diverged.*Rebuild", service[3].Fault!.Reason);
 
+        // A replay has no drift, so it differs from the record, and the replica asks for the rebuild itself.
         await service.DeployAsync<Change>(new(), 3);
-        Assert.Matches("diverged", await service.FaultAsync(3));
+        if (kind == StateKind.Sqlite)
+        {
+            Assert.Matches("diverged", await service.FaultAsync(3));
+            await service.DeployAsync<Change>(new() { Rebuilds = true }, 3);
+        }
 
-        await service.DeployAsync<Change>(new() { Rebuilds = true }, 3);
         await service.ExpectAsync(10);
+        Assert.True(service.HasLogged(3, "was rebuilt"));
         await service.DeployAsync<Change>(new(), 3);
         Assert.Equal("11", (await service.SendAsync(3, new Deposit(1))).Reply);
         await service.ExpectAsync(11);

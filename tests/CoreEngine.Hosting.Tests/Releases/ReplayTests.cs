@@ -93,6 +93,19 @@ public sealed partial class ReplayTests : IAsyncLifetime
     }
 
     [SimulatedFact]
+    public async Task A_replica_that_was_healed_acknowledges_nothing_else_with_its_wrong_setting()
+    {
+        _rules = new(Places: 5);
+        await BookAsync(3);
+        await _cluster.StopAsync(1);
+        _rules = new(Places: 2);
+        await _cluster.StartAllAsync();
+        Assert.NotEqual(CommandStatus.Applied, (await _cluster.Group<Course>().EnrolAsync("eve")).Status);
+        await ExpectPausedAsync(1, "another result here than on replica");
+        Assert.Equal(5, (await _cluster.Group<Course>(2).QueryAsync(static it => it.State.Count)).Value);
+    }
+
+    [SimulatedFact]
     public async Task A_replica_that_had_not_run_a_command_does_not_pass_for_a_sound_source()
     {
         await StartAsync(3);
@@ -126,7 +139,6 @@ public sealed partial class ReplayTests : IAsyncLifetime
     {
         _add = static engine => engine.AddGroup<Hall>("course");
         await StartAsync(1);
-        _ = await HostCluster.CommitAsync(key => _cluster.Group<Hall>().DrawAsync(key));
         Receipt opened = (await HostCluster.CommitAsync(key => _cluster.Group<Hall>().OpenAsync(key))).Receipt;
         string record = Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash").Single();
         await UntilAsync(() => ComparedAt(record) > opened.Coordinate.Index);
@@ -405,21 +417,16 @@ public sealed partial class ReplayTests : IAsyncLifetime
     {
         internal const int Blocking = 99;
 
-        private int _seats;
-
         internal static ManualResetEventSlim Released { get; } = new();
 
         public string Plan { get; private set; } = "";
 
-        /// <summary>Makes the state too large to be hashed after each command.</summary>
+        /// <summary>The field is too large to be hashed after each command.</summary>
         [Command]
-        public void Draw() => Plan = new('.', 150_000);
-
-        [Command]
-        public void Open() => _seats = rules.Places;
+        public void Open() => Plan = new('.', 150_000 + rules.Places);
 
         private protected override IComparableState? CaptureComparable() =>
-            _seats == Blocking ? new Blocked(base.CaptureComparable()!) : base.CaptureComparable();
+            rules.Places == Blocking ? new Blocked(base.CaptureComparable()!) : base.CaptureComparable();
 
         private sealed class Blocked(IComparableState state) : IComparableState
         {

@@ -21,6 +21,7 @@ internal sealed class FieldState<TMachine> : IStateJson
     private readonly ulong _format;
     private readonly ulong _formerFormat;
     private readonly bool _isImmutable;
+    private readonly FieldPrints<TMachine> _prints;
 
     /// <summary>Call it before the first command, because it records the initial values.</summary>
     /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
@@ -53,6 +54,7 @@ internal sealed class FieldState<TMachine> : IStateJson
         }
 
         _format = JsonTree.Hash(nameless.ToBytes(hasComparers: false));
+        _prints = new(machine, codec, Shape, nameless);
     }
 
     public Shape Shape { get; }
@@ -60,6 +62,8 @@ internal sealed class FieldState<TMachine> : IStateJson
     internal StoredForm Form { get; init; }
 
     internal bool RestoresCopies { get; init; }
+
+    public FieldSummary HashFields() => _prints.Hash();
 
     public object? Freeze(object? state) =>
         _isImmutable && ReferenceEquals(state, _machine) ? _codec.CopyFields(_machine) : null;
@@ -107,6 +111,7 @@ internal sealed class FieldState<TMachine> : IStateJson
 
             TMachine restored = _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");
             _codec.Fields.ForEach(field => field.Move(restored, _machine));
+            _prints.Restored();
             return _machine;
         }
         catch (JsonException error)

@@ -19,6 +19,9 @@ internal interface IStateJson
     /// <param name="isUnsettled">See <see cref="Shape.IsUnsettled"/>.</param>
     ulong FormatOf(bool isExact, bool isUnsettled);
 
+    /// <summary>On the state machine's thread. It is cheap for a state of any size.</summary>
+    FieldSummary HashFields();
+
     /// <summary>Returns a state that later commands cannot change, or null if that would need a deep copy.</summary>
     object? Freeze(object? state);
 

@@ -54,6 +54,21 @@ public sealed class LibraryTypeTests
     [InlineData("public record A(int Old) { private readonly List<int> _new = []; }", "[]")]
     [InlineData("public class A { public int Old; string _new = \"x\"; public A() { } A(int a) { } }", "\"x\"")]
     [InlineData("[CoreEngine.Replicated] public partial record A(int Old) { public decimal New = 1.5m; }", "1.5")]
+    [InlineData("public class A { public int Old; public string New = string.Empty; }", "\"\"")]
+    [InlineData("public class A { public int Old; public decimal New = -1.50m; }", "-1.50")]
+    [InlineData("public class A { public int Old; public decimal? New = 20; }", "20")]
+    [InlineData("public class A { public int Old; public decimal New = 1; }", "1")]
+    [InlineData("public class A { public int Old; public double? New = 5; }", "5")]
+    [InlineData("public class A { public int Old; public long? New = 5; }", "5")]
+    [InlineData("public class A { public int Old; public string[] New = []; }", "[]")]
+    [InlineData("public class A { public int Old; public IReadOnlyList<string> New = []; }", "[]")]
+    [InlineData("public class A { public int Old; public ICollection<string> New = new List<string>(); }", "[]")]
+    [InlineData("public class A { public int Old; System.Collections.Immutable.ImmutableList<int> _new = []; }", "[]")]
+    [InlineData("public class A { public int Old; System.Collections.Immutable.ImmutableArray<int> _new = []; }", "[]")]
+    [InlineData("public class A { public int Old, New = 5; public A() { } public A(int a) : this() => Old = a; }", "5")]
+    [InlineData("public class A { public int Old, New; A(int @new = 5) => New = @new; A() : this(7) { } }", null)]
+    [InlineData("public class A { public int Old; public ICollection<string> New = new HashSet<string>(); }", null)]
+    [InlineData("public class A { public int Old; string _new = Empty; static readonly string Empty = \"x\"; }", null)]
     [InlineData("public record A(int Old, int New);", null)]
     [InlineData("public record A(int Old = 1) { public int New { get; init; } = Old; }", null)]
     [InlineData("public record A(int Old, int New = 5) { public int New { get; } = New * 2; }", null)]
@@ -74,6 +89,60 @@ public sealed class LibraryTypeTests
         {
             Assert.Equal($$$"""{"It":{"Old":1,"New":{{{expected}}}}}""", Read());
         }
+    }
+
+    [Theory]
+    [InlineData("public List<int> New { get; } = new(); public A() => New.Add(1);")]
+    [InlineData("readonly List<int> _new = []; List<int> All => _new; public A() => All.Add(1);")]
+    [InlineData("public List<int> New = []; public A() => Fill(this); static void Fill(A it) => it.New.Add(1);")]
+    [InlineData("public required int New { get; init; }")]
+    [InlineData("public Id New { get; set; }")]
+    [InlineData("public (int, Id) New { get; set; }")]
+    public void A_new_member_that_never_starts_empty_is_required(string member)
+    {
+        string type = $"public class A {{ public int Old; {member} }} "
+            + "[System.CodeDom.Compiler.GeneratedCode(null, null)] public partial struct Id;";
+        using Release inside = new("", Root("A", "default!") + type), outside = new(type, Root("A", "default!"));
+
+        Assert.All([inside, outside], release => Assert.Matches(
+            @"A\.(N|_n)ew is missing",
+            Assert.Throws<JsonException>(() => release.Rewrite("""{"It":{"Old":1}}""")).Message));
+    }
+
+    [Fact]
+    public void A_new_member_may_start_as_a_new_object_of_a_library()
+    {
+        using Release release = new(
+            "public class B { public int? Limit = 5; }", Root("A", "new()") + "class A { public B New = new(); }");
+
+        Assert.Equal("""{"It":{"New":{"Limit":5}}}""", release.Rewrite("""{"It":{}}"""));
+    }
+
+    [Theory]
+    [InlineData("public static A Of(string s) => new() { _label = s == \"\" ? null : s };")]
+    [InlineData("public static A Of(string s) => new() { _label = s != \"\" ? s : null };")]
+    [InlineData("public static A Of(string s) { A a = new(); Set(out a._label); return a; void Set(out string? to) "
+        + "=> to = s; }")]
+    [InlineData("public static A Of(string s) => B.Of(s); class B { public static A Of(string s) "
+        + "=> new() { _label = s }; }")]
+    public void A_field_that_other_code_also_fills_is_no_cache(string factory)
+    {
+        using Release release = new(
+            $"public class A {{ string? _label; public override string ToString() => _label ??= \"#\"; {factory} }}",
+            Root("A", "A.Of(\"urgent\")"));
+
+        Assert.Equal("""{"It":{"Label":"urgent"}}""", release.WriteSample());
+    }
+
+    [Theory]
+    [InlineData("public class A { B _b = new(); List<B> _all = []; } class B { }")]
+    [InlineData("public abstract class A { class B : A { } class C : A { } }")]
+    public async Task A_hidden_type_is_one_error_at_the_member_of_the_application(string library)
+    {
+        using Release release = new(library, Root("A", "default!"));
+
+        Assert.Matches("^CE1020 'Root.It' .*record of your own", Assert.Single(await release.ErrorsAsync()));
+        release.RequireCompiles();
     }
 
     [Fact]
@@ -115,8 +184,6 @@ public sealed class LibraryTypeTests
     [InlineData("public unsafe struct A { byte* _first; }", "A._first")]
     [InlineData("[System.Runtime.CompilerServices.InlineArray(4)] public struct A { int _first; }", "not a supported")]
     [InlineData("using System.Runtime.InteropServices; [StructLayout((short)0, Size = 9)] public struct A;", "size")]
-    [InlineData("public class A { B _b = new(); } class B { }", "Make it public")]
-    [InlineData("public abstract class A { class B : A { } }", "Make it public")]
     [InlineData("public class A { object? _a, _b; Action? _c; }", "A._a")]
     [InlineData("public class A { string? _text; public string Text => _text ??= \"a\"; }", "a getter fills it")]
     [InlineData("public class A(string s) { readonly int _hash = s.GetHashCode(); }", "hash code")]

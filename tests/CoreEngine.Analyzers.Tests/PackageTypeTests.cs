@@ -70,6 +70,12 @@ public sealed partial class PackageTypeTests
             () => Copy(Till.Methods.Note.Arguments, new(none, new()))).Message);
     }
 
+    [Fact]
+    public void An_ID_that_older_data_lacks_is_required() => Assert.Matches(
+        "Sale.Id is missing",
+        Assert.Throws<JsonException>(() => Till.Methods.Sell.Arguments.Deserialize("""{"$type":"Sell","Sale":{}}"""u8))
+            .Message);
+
     private static T Copy<T>(ISerializer<T> serializer, T value) =>
         serializer.Deserialize(Encoding.UTF8.GetBytes(Release.Write(serializer, value)));
 

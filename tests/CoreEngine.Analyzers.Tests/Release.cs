@@ -53,6 +53,9 @@ internal sealed class Release : IDisposable
             .Select(static it => $"{it.Id} {it.GetMessage(CultureInfo.InvariantCulture)}"),
     ];
 
+    /// <summary>Fails if the compiler objects to the generated code.</summary>
+    internal void RequireCompiles() => Emit(_program);
+
     internal void ReplaceLibrary(string library) => File.WriteAllBytes(_path, Compile(library, isReference: false));
 
     /// <summary>The JSON of the example, after it has been checked that reading gives an equal value.</summary>

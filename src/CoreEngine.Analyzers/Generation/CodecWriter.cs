@@ -59,6 +59,14 @@ internal sealed class CodecWriter
     /// <summary>The same without a check for null.</summary>
     internal string OfAny(ITypeSymbol type, ISymbol member)
     {
+        if (type.TypeKind != TypeKind.Error && !_unit.CanUse(type) && !_unit.Project.Declares(type)
+            && (!_unit.Project.Declares(member) || !_unit.CanUse(type.OriginalDefinition)))
+        {
+            return _unit.CannotStoreSite(
+                $"it can hold a '{type}', which is not public. Copy the data that you need into a record of your own. "
+                + "Or make that type public, if the library is yours.");
+        }
+
         if (FindObstacle(type) is { } obstacle)
         {
             return _unit.CannotStore(member, obstacle);
@@ -112,8 +120,7 @@ internal sealed class CodecWriter
     private string? FindObstacle(ITypeSymbol type) => type switch
     {
         { TypeKind: TypeKind.Error } => $"the type '{type}' is unknown, or comes from another source generator.",
-        _ when !_unit.CanUse(type) => $"'{_unit.Type.Name}' cannot use the type '{type}'. Make it "
-            + (_unit.Project.Declares(type) ? "internal." : "public, or copy the data into a type of your own."),
+        _ when !_unit.CanUse(type) => $"'{_unit.Type.Name}' cannot use the type '{type}'. Make it internal.",
         { Name: "JsonElement" } when _unit.KeepsJsonFormat =>
             "a JSON context wrote a JsonElement as nested JSON, and a replicated class stores its text. Use a string.",
         _ when Code.Of(type).Length > NameLengthMax => $"'{type.Name}' contains ever larger instances of itself.",

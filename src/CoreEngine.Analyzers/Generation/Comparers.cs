@@ -2,8 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using Microsoft.CodeAnalysis;
-using Microsoft.CodeAnalysis.CSharp;
-using Microsoft.CodeAnalysis.CSharp.Syntax;
 using Microsoft.CodeAnalysis.Operations;
 
 namespace CoreEngine.Analyzers.Generation;
@@ -120,12 +118,6 @@ internal sealed class Comparers
         var parent => parent.Receiver() == value && !Symbols.Comparer.Equals(parent!.Type, value.Type),
     };
 
-    /// <summary>Another generator may add an interface, which this one cannot see.</summary>
-    private static bool MayBeCompleted(ITypeSymbol type) =>
-        type.GetAttributes().Any(static it => !it.AttributeClass.IsIn("CoreEngine"))
-        && type.DeclaringSyntaxReferences.Any(static it => it.GetSyntax() is TypeDeclarationSyntax declaration
-            && declaration.Modifiers.Any(SyntaxKind.PartialKeyword));
-
     private bool Creates(IOperation step) =>
         step.Type is INamedTypeSymbol made && IsCreation(step) && made.AllInterfaces.Add(made).Any(it =>
             _member.ContainingType is { IsGenericType: true } ? it.Is(_type) : Symbols.Comparer.Equals(it, _type));
@@ -191,7 +183,7 @@ internal sealed class Comparers
     {
         INamedTypeSymbol { IsTupleType: true } tuple => tuple.TupleElements.All(it => HasOrder(it.Type)),
         { TypeKind: TypeKind.Enum or TypeKind.Error } => true,
-        { } key when MayBeCompleted(key) => true,
+        { } key when ReflectionWriter.MayBeCompleted(key) => true,
         var key => key.Extends("System.IComparable") || (!key!.IsSealed && _unit.Project.Types.Any(it =>
             it.Extends(key.FullName()) && it.Extends("System.IComparable"))),
     };

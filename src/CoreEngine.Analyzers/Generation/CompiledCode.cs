@@ -57,7 +57,12 @@ internal static class CompiledCode
         {
             byte first = body.ReadByte();
             ushort code = first == TwoBytePrefix ? (ushort)((first << 8) | body.ReadByte()) : first;
-            all.Add(new((ILOpCode)code, ReadOperand(ref body, Operands[code], metadata)));
+            BlobReader ahead = body;
+            OperandType type = Operands[code];
+            string? owner = type is OperandType.InlineField or OperandType.InlineMethod or OperandType.InlineType
+                ? OwnerOf(MetadataTokens.EntityHandle(ahead.ReadInt32()), metadata)
+                : null;
+            all.Add(new((ILOpCode)code, ReadOperand(ref body, type, metadata), owner));
         }
 
         return [.. all.Where(static it => it.Code != ILOpCode.Nop)];
@@ -79,6 +84,39 @@ internal static class CompiledCode
         _ => body.ReadInt32(),
     };
 
+    /// <summary>The full name of a type, or of a member's type, without type arguments.</summary>
+    private static string? OwnerOf(EntityHandle handle, MetadataReader metadata)
+    {
+        string Join(StringHandle space, StringHandle name) =>
+            $"{metadata.GetString(space)}.{metadata.GetString(name).Split('`')[0]}";
+
+        switch (handle.Kind)
+        {
+            case HandleKind.TypeReference:
+                TypeReference foreign = metadata.GetTypeReference((TypeReferenceHandle)handle);
+                return Join(foreign.Namespace, foreign.Name);
+            case HandleKind.TypeDefinition:
+                TypeDefinition own = metadata.GetTypeDefinition((TypeDefinitionHandle)handle);
+                return Join(own.Namespace, own.Name);
+            case HandleKind.TypeSpecification:
+                BlobReader signature =
+                    metadata.GetBlobReader(metadata.GetTypeSpecification((TypeSpecificationHandle)handle).Signature);
+                return signature.ReadSignatureTypeCode() == SignatureTypeCode.GenericTypeInstance
+                    && signature.ReadSignatureTypeCode() == SignatureTypeCode.TypeHandle
+                    ? OwnerOf(signature.ReadTypeHandle(), metadata)
+                    : null;
+            case HandleKind.MethodDefinition:
+                MethodDefinition method = metadata.GetMethodDefinition((MethodDefinitionHandle)handle);
+                return OwnerOf(method.GetDeclaringType(), metadata);
+            case HandleKind.MethodSpecification:
+                return OwnerOf(metadata.GetMethodSpecification((MethodSpecificationHandle)handle).Method, metadata);
+            case HandleKind.MemberReference:
+                return OwnerOf(metadata.GetMemberReference((MemberReferenceHandle)handle).Parent, metadata);
+            default:
+                return null;
+        }
+    }
+
     private static string NameOf(EntityHandle member, MetadataReader metadata) => member.Kind switch
     {
         HandleKind.FieldDefinition =>
@@ -92,8 +130,11 @@ internal static class CompiledCode
 }
 
 /// <param name="operand">A constant, the index of an argument, or the name of a field or method.</param>
-internal sealed class Instruction(ILOpCode code, object? operand)
+/// <param name="owner">The type that it names, or that has the field or method.</param>
+internal sealed class Instruction(ILOpCode code, object? operand, string? owner)
 {
+    internal string? Owner => owner;
+
     internal ILOpCode Code => code;
 
     internal object? Operand => operand;
@@ -119,6 +160,8 @@ internal sealed class Instruction(ILOpCode code, object? operand)
 
     internal bool Stores(IFieldSymbol field) => code == ILOpCode.Stfld && field.Name.Equals(operand);
 
+    internal bool Loads(IFieldSymbol field) => code == ILOpCode.Ldfld && field.Name.Equals(operand);
+
     /// <summary>Code that has a field's address may write through it.</summary>
     internal bool MayStore(IFieldSymbol field) =>
         Stores(field) || (code == ILOpCode.Ldflda && field.Name.Equals(operand));
@@ -135,4 +178,8 @@ internal sealed class CompiledMethod(IMethodSymbol symbol, Instruction[] steps)
         && symbol.ContainingType.IsRecord && symbol.Parameters[0].Type.Is(symbol.ContainingType);
 
     internal bool IsConstructor => symbol.MethodKind == MethodKind.Constructor && !IsCopy;
+
+    /// <summary>A constructor that calls <c>this(...)</c>.</summary>
+    internal bool IsChained => IsConstructor && symbol.ContainingType.Name != symbol.ContainingType.BaseType?.Name
+        && steps.Any(it => it.Called is ".ctor" && it.Owner?.Split('.').Last() == symbol.ContainingType.Name);
 }

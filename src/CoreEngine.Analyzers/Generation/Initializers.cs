@@ -18,6 +18,15 @@ internal sealed class Initializers(Unit unit)
             ? null
             : "default";
 
+    /// <summary>Whether the program never leaves this struct member at its default.</summary>
+    internal static bool RulesOutZero(StoredField field) => field.Type is { IsValueType: true, Name: not "Nullable" }
+        && (field.Declared is IPropertySymbol { IsRequired: true } or IFieldSymbol { IsRequired: true }
+            || IsGenerated(field.Type, 0));
+
+    /// <summary>Whether code that only reads a member can change what it holds.</summary>
+    internal static bool CanBeFilled(ITypeSymbol type) => type.WithoutNullable() is { TypeKind: not TypeKind.Enum } it
+        && Scalars.CodecOf(it) is null && !it.IsReadOnly && !it.IsIn("System.Collections.Immutable");
+
     /// <summary>The field's initializer, and the values that constructors assign.</summary>
     internal IOperation[] SourcesOf(StoredField field) =>
     [
@@ -45,6 +54,12 @@ internal sealed class Initializers(Unit unit)
     /// no constructor computes the field from a parameter or another member.</summary>
     internal string? DerivationOf(StoredField field, INamedTypeSymbol owner)
     {
+        // An object of the initial state may have been filled from other arguments.
+        if (MayBeFilled(field, owner) && owner.InstanceConstructors.Any(static it => !it.Parameters.IsEmpty))
+        {
+            return "null";
+        }
+
         if (Trace(field, owner) is not var (source, parameter) || (parameter is not null
             ? IsOwn(field, parameter)
             : !source.DescendantsAndSelf().Any(DependsOnObject)))
@@ -64,7 +79,7 @@ internal sealed class Initializers(Unit unit)
     {
         IOperation[] sources = SourcesOf(field);
         if (sources.Length > 1 || sources.Any(it => !IsCertain(it, field.Field.ContainingType))
-            || IsSetIndirectly(field, owner))
+            || IsSetIndirectly(field, owner) || MayBeFilled(field, owner))
         {
             return null;
         }
@@ -129,7 +144,18 @@ internal sealed class Initializers(Unit unit)
             _ => use.Parent is IIncrementOrDecrementOperation,
         });
 
-    /// <summary>The code of the constructors, and of the methods and setters that they call on the new object.
+    /// <summary>Whether construction reads the member, or passes the new object on.</summary>
+    private bool MayBeFilled(StoredField field, INamedTypeSymbol owner) => CanBeFilled(field.Type)
+        && ConstructionOf(owner).Any(it => it.Step switch
+        {
+            IMemberReferenceOperation use =>
+                field.Declared.Is(use.Member) && !use.IsAssigned() && ValueFor(use) is null,
+            IArgumentOperation argument => argument.Value.WithoutConversions()
+                is IInstanceReferenceOperation { ReferenceKind: InstanceReferenceKind.ContainingTypeInstance },
+            _ => false,
+        });
+
+    /// <summary>The code of the constructors, and of the methods and accessors that they call on the new object.
     /// </summary>
     private (IMethodSymbol Method, IOperation Step)[] ConstructionOf(INamedTypeSymbol owner)
     {
@@ -148,7 +174,7 @@ internal sealed class Initializers(Unit unit)
                 IMethodSymbol? called = step.Receiver() is not IInstanceReferenceOperation ? null
                     : step.IsAssigned() || step.Parent is ITupleOperation
                         ? (step.Symbol() as IPropertySymbol)?.SetMethod
-                    : step.Symbol() as IMethodSymbol;
+                    : step.Symbol() as IMethodSymbol ?? (step.Symbol() as IPropertySymbol)?.GetMethod;
                 if (called is not null && !methods.Exists(it => it.Is(called)))
                 {
                     methods.Add(called);
@@ -206,12 +232,20 @@ internal sealed class Initializers(Unit unit)
                 ? it.NullableAnnotation == NullableAnnotation.NotAnnotated
                 : it.Type.SpecialType == SpecialType.None && HasReferences(it.Type, depth + 1))));
 
+    /// <summary>A generated struct, such as a Vogen ID, takes its default for a mistake.</summary>
+    private static bool IsGenerated(ITypeSymbol type, int depth) => depth < 4
+        && type is { TypeKind: TypeKind.Struct, SpecialType: SpecialType.None, Name: not "Nullable" }
+        && (ReflectionWriter.MayBeCompleted(type) || type.Attribute("GeneratedCode") is not null
+            || type.GetMembers().OfType<IFieldSymbol>().Any(it => !it.IsStatic && IsGenerated(it.Type, depth + 1)));
+
     private static bool IsEmpty(IOperation value) => value switch
     {
         ICollectionExpressionOperation items => items.Elements.IsEmpty,
         IObjectCreationOperation { Initializer: null } creation when creation.Type.ItemType() is not null =>
             creation.Arguments.All(static it => it.Parameter?.Type.ItemType() is null),
-        IObjectCreationOperation { Initializer: null, Constructor.IsImplicitlyDeclared: true } =>
+        IObjectCreationOperation { Initializer: null, Constructor: { Parameters.IsEmpty: true } only }
+            when only.IsImplicitlyDeclared
+                || only.ContainingType is { DeclaringSyntaxReferences.IsEmpty: true, InstanceConstructors.Length: 1 } =>
             Symbols.Comparer.Equals(value.Type, value.Parent?.Type ?? value.Type),
         _ => value.Symbol().FullName() is "System.Array.Empty",
     };

@@ -11,6 +11,7 @@ namespace CoreEngine.Analyzers.Generation;
 internal sealed class LibraryCode
 {
     private readonly INamedTypeSymbol _type;
+    private readonly Project _project;
     private readonly CompiledMethod[] _methods;
 
     /// <summary>False if some constructor is not among the methods.</summary>
@@ -23,7 +24,7 @@ internal sealed class LibraryCode
             .. StoredField.LevelsOf(type, project)
                 .Select(it => project.IsLibrary(it) ? CompiledCode.Of(it, project) : null),
         ];
-        (_type, _isComplete) = (type, levels.All(static it => it is not null));
+        (_type, _project, _isComplete) = (type, project, levels.All(static it => it is not null));
         _methods = [.. levels.SelectMany(static it => it ?? []).Where(static it => !it.IsCopy)];
     }
 
@@ -34,7 +35,10 @@ internal sealed class LibraryCode
     /// <summary>A hash code differs between processes, so a stored one would be wrong.</summary>
     internal bool IsCache(StoredField field) =>
         field.Type.WithoutNullable()!.SpecialType is >= SpecialType.System_Boolean and <= SpecialType.System_String
-        && IsFilledOnlyBy(field, static it => it.Symbol is { Name: "GetHashCode" or "ToString", IsOverride: true });
+        && IsFilledOnlyBy(field, IsDescription)
+        && !Besides(IsDescription).Concat(_methods.Except(Reached(IsDescription))).Any(it => Lends(it, field))
+        && !NestedIn(field.Field.ContainingType).SelectMany(it => CompiledCode.Of(it, _project) ?? [])
+            .Any(it => Fills(it, field) || Lends(it, field));
 
     /// <returns>Why a stored value of the field could differ between replicas, or null.</returns>
     internal string? FindObstacle(StoredField field)
@@ -63,8 +67,14 @@ internal sealed class LibraryCode
                 : null;
         }
 
-        IEnumerable<CompiledMethod> constructors =
-            _methods.Where(it => it.IsConstructor && it.Symbol.ContainingType.Is(field.Field.ContainingType));
+        if (Initializers.CanBeFilled(field.Type)
+            && Construction.Any(it => it.Steps.Any(step => step.Loads(field.Field))))
+        {
+            return null;
+        }
+
+        IEnumerable<CompiledMethod> constructors = _methods.Where(it =>
+            it is { IsConstructor: true, IsChained: false } && it.Symbol.ContainingType.Is(field.Field.ContainingType));
         string?[] values = [.. writers.Select(it => ValueIn(it, field)).Distinct()];
         return values.Length == 1 && writers.SequenceEqual(constructors) ? values[0] : null;
     }
@@ -72,30 +82,35 @@ internal sealed class LibraryCode
     private static bool Stores(CompiledMethod method, StoredField field) =>
         method.Steps.Any(it => it.Stores(field.Field));
 
-    /// <summary>Whether it assigns something other than null or zero.</summary>
+    /// <summary>Whether it may assign something other than null or zero. A null that does not follow the load of its
+    /// object may be one branch of a condition.</summary>
     private static bool Fills(CompiledMethod method, StoredField field) => method.Steps.Where((step, at) =>
-        step.Stores(field.Field) && method.Steps[at - 1] is not ({ Code: ILOpCode.Ldnull } or { Integer: 0 })).Any();
+        step.Stores(field.Field) && !(method.Steps[at - 1] is { Code: ILOpCode.Ldnull } or { Integer: 0 }
+            && method.Steps[at - 2] is { Argument: not null }
+                or { Code: ILOpCode.Dup or (>= ILOpCode.Ldloc_0 and <= ILOpCode.Ldloc_3) })).Any();
 
-    private static string? ConstantOf(Instruction load, ITypeSymbol type) => load switch
-    {
-        { Integer: { } number } when type.SpecialType == SpecialType.System_Boolean => Code.Of(number != 0),
-        { Integer: { } number } => FormattableString.Invariant($"unchecked(({Code.Of(type)})({number}L))"),
-        { Code: ILOpCode.Ldstr or ILOpCode.Ldc_r4 or ILOpCode.Ldc_r8 } => Code.Constant(load.Operand, type),
-        { Code: ILOpCode.Ldnull } => Initializers.DefaultOf(type),
-        { Code: ILOpCode.Newobj } when type.TypeKind == TypeKind.Class && CollectionKind.Of(type) is not null =>
-            "new()",
-        _ => null,
-    };
+    /// <summary>Whether it may write through the field's address, as with an out argument.</summary>
+    private static bool Lends(CompiledMethod method, StoredField field) => method.Steps.Where((step, at) =>
+        step.Code == ILOpCode.Ldflda && step.MayStore(field.Field)
+        && method.Steps[at + 1] is not ({ Code: ILOpCode.Initobj } or { Owner: "System.Nullable" })).Any();
+
+    private static IEnumerable<INamedTypeSymbol> NestedIn(INamedTypeSymbol type) =>
+        type.GetTypeMembers().SelectMany(static it => NestedIn(it).Prepend(it));
+
+    private static bool IsDescription(CompiledMethod method) =>
+        method.Symbol is { Name: "GetHashCode" or "ToString", IsOverride: true };
+
+    /// <summary>The methods that can run without a reader.</summary>
+    private CompiledMethod[] Besides(Func<CompiledMethod, bool> isReader) => Reached(
+        it => !isReader(it) && (it.IsConstructor || it.Symbol.DeclaredAccessibility != Accessibility.Private),
+        except: isReader);
 
     private bool IsFilledOnlyBy(StoredField field, Func<CompiledMethod, bool> isReader)
     {
         CompiledMethod[] writers = [.. _methods.Where(it => Fills(it, field))];
         return writers.Length > 0 && field.Field.DeclaredAccessibility == Accessibility.Private
             && writers.All(Reached(isReader).Contains)
-            && !writers.Any(Reached(IsOtherEntry, except: isReader).Contains);
-
-        bool IsOtherEntry(CompiledMethod it) =>
-            !isReader(it) && (it.IsConstructor || it.Symbol.DeclaredAccessibility != Accessibility.Private);
+            && !writers.Any(Besides(isReader).Contains);
     }
 
     /// <summary>Some methods, and those of the type that they call.</summary>
@@ -117,19 +132,21 @@ internal sealed class LibraryCode
     {
         Instruction[] steps = [.. constructor.Steps.TakeWhile(static it => !it.IsJump)];
         int store = Array.FindIndex(steps, it => it.Stores(field.Field));
-        int load = store > 0 && steps[store - 1].Code == ILOpCode.Conv_i8 ? store - 2 : store - 1;
-        if (load < 1 || steps[load - 1].Argument != 0 || constructor.Steps.Count(it => it.MayStore(field.Field)) > 1)
+        int self = store < 0 ? -1 : Array.FindLastIndex(steps, store, static it => it.Argument == 0);
+        if (self < 0 || (self > 0 && steps[self - 1].Argument is not null)
+            || constructor.Steps.Count(it => it.MayStore(field.Field)) > 1)
         {
             return null;
         }
 
-        if (steps[load].Argument is not { } index)
+        Instruction[] value = [.. steps.Take(store).Skip(self + 1).Where(static it => it.Code != ILOpCode.Conv_i8)];
+        if (value.Length != 1 || value[0].Argument is not { } index)
         {
-            return ConstantOf(steps[load], field.Type);
+            return CompiledConstants.Of(value, field.Type);
         }
 
-        // A subclass may pass another value, and the constructor may have changed the parameter.
-        return index > 0 && _type.Is(constructor.Symbol.ContainingType)
+        // A subclass or another constructor may pass another value, and this one may have changed the parameter.
+        return _type.Is(constructor.Symbol.ContainingType) && !_methods.Any(static it => it.IsChained)
             && !steps.Any(static it => it.Code is ILOpCode.Starg_s or ILOpCode.Ldarga_s)
             && constructor.Symbol.Parameters[index - 1] is { HasExplicitDefaultValue: true } parameter
             && parameter.Name.Equals(field.Declared.Name.TrimStart('_'), StringComparison.OrdinalIgnoreCase)

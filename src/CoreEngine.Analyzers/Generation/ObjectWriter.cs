@@ -76,6 +76,12 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             KeepJsonFormat(json, name, codec, fields);
         }
 
+        // Only such a type can be taken for its base class. The others' names stay out of the data.
+        if (StoredField.LevelsOf(type, unit.Project).Skip(1).Any(static it => !it.IsAbstract) && !isMachine)
+        {
+            AddLabel(codec, Code.GivenName(type) ?? type.Name);
+        }
+
         AddCases(type, codec, member);
         unit.Site = outer;
         return codec;
@@ -92,7 +98,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         (string Type, string Codec) value,
         string access,
         string? changed,
-        string? initial) => codecs.AddStatement(
+        string? initial) => codecs.AddStatement(value.Codec is "null" ? "" :
             $"{Code.Model}.AddField<{owner.Type}, {value.Type}>({owner.Codec}, {Code.Of(field.Name)}, "
             + $"{Code.Of(Code.LabelOf(field.Symbol))}, {value.Codec}, static it => {access}, "
             + $"static (it, value) => {changed ?? $"{{ {access} = value; return it; }}"}, "
@@ -155,24 +161,41 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             return;
         }
 
-        string access = $"{Accessor(field.Field)}({(owner.Type.IsValueType ? "ref " : "")}it)";
         if (!isMachine && field.IsExtensionData)
         {
-            AddExtensionData(named, field, access);
+            AddExtensionData(named, field, AccessTo(field));
             return;
         }
 
+        // After an error, the field's type may be one that generated code cannot name.
         string value = CodecOf(field, json);
-        string? initial = isMachine || value is "null" ? null
+        if (value is "null")
+        {
+            return;
+        }
+
+        string? initial = isMachine ? null
             : unit.Project.Declares(field.Field) ? codecs.Initializers.InitialOf(field, owner.Type, value)
             : library.InitialOf(field);
-        AddField(named, (field.Name, field.Declared), (Code.Of(field.Type), value), access, null, initial);
+        AddField(named, (field.Name, field.Declared), (Code.Of(field.Type), value), AccessTo(field), null, initial);
+        if (initial is "default" && Initializers.RulesOutZero(field)
+            && json?.OmitsDefault(json.MemberOf(field)) != true)
+        {
+            codecs.AddStatement($"{Code.Model}.Demand({owner.Codec}, {Code.Of(field.Name)});");
+        }
+
         if (!isMachine && initial is null && unit.Project.Declares(field.Field)
             && codecs.Initializers.DerivationOf(field, owner.Type) is { } derivation)
         {
             codecs.AddStatement($"{Code.Model}.Derive({owner.Codec}, {Code.Of(field.Name)}, {derivation});");
         }
     }
+
+    private string AccessTo(StoredField field) =>
+        $"{Accessor(field.Field)}({(field.Field.ContainingType.IsValueType ? "ref " : "")}it)";
+
+    private void AddLabel(string codec, string label) =>
+        codecs.AddStatement($"{Code.Model}.Label({codec}, {Code.Of(label)});");
 
     private void AddExtensionData((string Type, string Codec) owner, StoredField field, string access)
     {
@@ -308,10 +331,11 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
                     StoredField.Of(derived, unit.Project).All(static it => it.Name is not ""),
                     derived,
                     $"is stored as a '{type.Name}', so its field needs a stored name.");
-                codecs.AddStatement(derived.Arity > 0 && derived.Arity != type.Arity
-                    ? $"// {unit.CannotStore(member, $"the subclass '{derived}' has type parameters of its own.")}"
-                    : $"{Code.Model}.AddCase<{Code.Of(type)}, {Code.Of(derived)}>("
-                        + $"{codec}, {Code.Of(name)}, {codecs.OfAny(derived, member)});");
+                string value = derived.Arity > 0 && derived.Arity != type.Arity
+                    ? unit.CannotStore(member, $"the subclass '{derived}' has type parameters of its own.")
+                    : codecs.OfAny(derived, member);
+                codecs.AddStatement(value is "null" ? "" :
+                    $"{Code.Model}.AddCase<{Code.Of(type)}, {Code.Of(derived)}>({codec}, {Code.Of(name)}, {value});");
             }
         }
 
@@ -328,6 +352,13 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         ITypeSymbol[] parts = [.. type.IsTupleType ? type.TupleElements.Select(it => it.Type) : type.TypeArguments];
         string[] values = [.. parts.Select(part => codecs.Of(part, member))];
         string codec = DeclareStruct(Code.Of(type), out bool isNew);
+        if (isNew && type.IsTupleType && type.TupleElements.Any(static it => it.IsExplicitlyNamedTupleElement))
+        {
+            AddLabel(
+                codec,
+                string.Join(",", type.TupleElements.Select(it => it.IsExplicitlyNamedTupleElement ? it.Name : "")));
+        }
+
         for (int at = 0; isNew && at < parts.Length; at++)
         {
             (string name, string? changed) = type.IsTupleType ? ($"Item{at + 1}", null)

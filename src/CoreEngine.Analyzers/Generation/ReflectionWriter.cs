@@ -16,6 +16,12 @@ internal sealed class ReflectionWriter(Unit unit, CodecWriter codecs)
 
     private readonly Dictionary<ISymbol, (string Type, string Codec)> _standIns = new(Symbols.Comparer);
 
+    /// <summary>Another generator may add fields or an interface, which this one cannot see.</summary>
+    internal static bool MayBeCompleted(ITypeSymbol type) =>
+        type.GetAttributes().Any(static it => !it.AttributeClass.IsIn("CoreEngine"))
+        && type.DeclaringSyntaxReferences.Any(static it => it.GetSyntax() is TypeDeclarationSyntax declaration
+            && declaration.Modifiers.Any(SyntaxKind.PartialKeyword));
+
     /// <summary>Whether a field holds a library's internal struct, as NodaTime's LocalDate does.</summary>
     internal bool IsHidden(StoredField field) => field.Type is INamedTypeSymbol
     { TypeKind: TypeKind.Struct, IsGenericType: false } type && unit.Project.IsLibrary(type) && !unit.CanUse(type);

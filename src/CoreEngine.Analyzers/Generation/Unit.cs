@@ -50,6 +50,10 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
         return "null";
     }
 
+    /// <summary>The same for <see cref="Site"/>, which needs only one such error.</summary>
+    internal string CannotStoreSite(string reason) =>
+        Errors.Exists(it => Site.Locations.Contains(it.Location)) ? "null" : CannotStore(Site, reason);
+
     /// <summary>An error that can be suppressed, because the generated code is right without a remedy.</summary>
     internal void Suspect(ISymbol member, string reason) => Report(Suspected, member, reason);
 

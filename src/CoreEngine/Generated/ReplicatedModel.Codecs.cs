@@ -105,6 +105,13 @@ public sealed partial class ReplicatedModel
         ((ObjectCodec<TOwner>)owner).Fields.Add(
             new FieldCodec<TOwner, T>(name, label, (Codec<T>)value, get, set, initial));
 
+    /// <summary>Records a tuple's element names or a subclass's name for a result of <see cref="Object"/>.</summary>
+    public static void Label<T>(ISerializer<T> owner, string label) => ((ObjectCodec<T>)owner).Label = label;
+
+    /// <summary>Makes a field required, because its default is no valid value.</summary>
+    public static void Demand<T>(ISerializer<T> owner, string name) =>
+        ((ObjectCodec<T>)owner).Fields.Find(it => it.Name == name)!.IsDemanded = true;
+
     /// <summary>Marks a field whose first value depends on others. Without a function, it is required.</summary>
     public static void Derive<T>(ISerializer<T> owner, string name, Func<Func<string, object?>, object?>? compute)
     {

@@ -64,7 +64,8 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// of a dictionary. Only one item is parsed at a time, so it suits a large state.</summary>
     /// <param name="path">The JSON names that lead to the collection, such as <c>Shop.Orders</c>; empty if the state is
     /// the collection. A name that older snapshots lack must end with <c>?</c>.</param>
-    /// <param name="migrate">Returns the new form of an item.</param>
+    /// <param name="migrate">Returns the new form of an item. If a dictionary's keys cannot be JSON names, as a
+    /// record's cannot, its items are objects with Key and Value.</param>
     protected static Func<JsonNode?, JsonNode?> MigrateEach(string path, Func<JsonNode?, JsonNode?> migrate) =>
         ItemMigration.Of(path, migrate);
 

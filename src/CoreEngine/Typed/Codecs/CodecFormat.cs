@@ -16,6 +16,9 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
 
     internal Shape Structure => field ??= codec.Describe(new(use));
 
+    /// <inheritdoc cref="ShapeTable.IsFormer"/>
+    internal Shape FormerStructure => field ??= codec.Describe(new(use) { IsFormer = true });
+
     /// <summary>Set before the first use.</summary>
     internal StoredForm Form { get; set; }
 
@@ -46,7 +49,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     {
         // No shape describes the bytes of the application's own conversion.
         (Shape? baseline, (uint, Shape)[] peers) =
-            CommandFitter.FindOthers(Structure, Form.Writes is null ? readers : CommandReaders.Any);
+            CommandFitter.FindOthers(Structure, FormerStructure, Form.Writes is null ? readers : CommandReaders.Any);
         FormerCommands? former = readers.Writer is [] ? null : FormerCommands.Of(readers.Writer, Structure);
         (uint, Shape, bool)[] others =
         [

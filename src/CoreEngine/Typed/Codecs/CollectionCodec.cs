@@ -81,22 +81,10 @@ internal sealed class CollectionCodec<T, TItem>(
             return default!;
         }
 
-        List<TItem> all = [];
-        string? mark = EnterItems(ref reader);
-        while (reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
-        {
-            all.Add(item.Read(ref reader, use));
-            _ = reader.Read();
-        }
-
-        if (mark is not null && reader.Read())
-        {
-            Expect(reader, JsonTokenType.EndObject);
-        }
-
-        T value = Comparers is null ? create(all) : Comparers.Create(all, mark);
+        // Logs of 0.6.0 have commands with equal items. KindCheck finds those that a changed type would merge.
+        T value = ReadItems(ref reader, use, out int count);
         bool mayMerge = use is JsonUse.Command or JsonUse.OldCommand || (use == JsonUse.Reply && typeof(T).IsInterface);
-        return isOrdered || mayMerge || items(value)!.Count() == all.Count
+        return isOrdered || mayMerge || items(value)!.Count() == count
             ? value
             : throw new JsonException("Two of its items are now equal, so one would be lost.");
     }
@@ -125,6 +113,7 @@ internal sealed class CollectionCodec<T, TItem>(
         return shapes.Get(this, _entry is null ? kind : Shape.Map, allowsNull, shape =>
         {
             shape.KeepsOrder = isOrdered;
+            shape.Merges = isOrdered ? null : Merges;
             shape.Comparer = Comparers?.Describe(shapes.Use, isDeclared: Undeclared is not null);
             shape.Twin = Undeclared?.Describe(shapes, allowsNull);
             (shape.Item, shape.Key) = (item.Describe(shapes), _entry?.DescribeKey(shapes) ?? Shape.Any);
@@ -140,6 +129,39 @@ internal sealed class CollectionCodec<T, TItem>(
         }
 
         sink.Writer.WriteNullValue();
+    }
+
+    private T ReadItems(ref Utf8JsonReader reader, JsonUse use, out int count)
+    {
+        List<TItem> all = [];
+        string? mark = EnterItems(ref reader);
+        while (reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
+        {
+            all.Add(item.Read(ref reader, use));
+            _ = reader.Read();
+        }
+
+        if (mark is not null && reader.Read())
+        {
+            Expect(reader, JsonTokenType.EndObject);
+        }
+
+        count = all.Count;
+        return Comparers is null ? create(all) : Comparers.Create(all, mark);
+    }
+
+    private bool Merges(ReadOnlySpan<byte> json)
+    {
+        var reader = new Utf8JsonReader(json);
+        try
+        {
+            return reader.Read() && items(ReadItems(ref reader, JsonUse.Command, out int count))!.Count() < count;
+        }
+        catch (Exception error) when (error is JsonException || IsMalformed(error))
+        {
+            // Reading the whole command fails too, and names the member.
+            return false;
+        }
     }
 
     private string? MarkOf(JsonSink sink, T value)

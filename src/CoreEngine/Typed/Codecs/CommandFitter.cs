@@ -23,17 +23,22 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
     internal static string PathOf(string owner, string name) => owner == Root ? name : $"{owner}.{name}";
 
     /// <summary>Finds the readers whose shapes differ. The baseline is null if commands need no fitting.</summary>
-    internal static (Shape? Baseline, Reader[] Peers) FindOthers(Shape own, CommandReaders readers)
+    /// <param name="former">The same commands as 0.6.0 described them.</param>
+    internal static (Shape? Baseline, Reader[] Peers) FindOthers(Shape own, Shape former, CommandReaders readers)
     {
-        byte[] same = own.ToBytes(hasNumbering: false);
-        Shape? Other(byte[] bytes) =>
-            Shape.Parse(bytes) is { } shape && !shape.ToBytes(hasNumbering: false).SequenceEqual(same) ? shape : null;
+        byte[][] same = [own.ToBytes(hasNumbering: false), former.ToBytes(hasNumbering: false)];
+        bool IsOther(Shape shape) =>
+            shape.ToBytes(hasNumbering: false) is var bytes && !Array.Exists(same, it => it.SequenceEqual(bytes));
         Reader[] peers =
         [
-            .. readers.Members.Select(member => (member.Replica, Shape: Other(member.Shape)!))
-                .Where(static peer => peer.Shape is not null),
+            .. from member in readers.Members
+               let shape = Shape.Parse(member.Shape)
+               where shape is not null
+               where IsOther(shape) || own.PairWith(shape).Any(static it => Labels.Differ(it.Own, it.Other))
+               select (member.Replica, shape),
         ];
-        return (Other(readers.Baseline) ?? (peers is [] ? null : own), peers);
+        Shape? first = Shape.Parse(readers.Baseline);
+        return (first is not null && IsOther(first) ? first : peers is [] ? null : own, peers);
     }
 
     internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
@@ -113,6 +118,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
             writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(kind), skipInputValidation: true);
         }
 
+        RequireSameMeaning(value, path, own, peers);
         List<(uint Order, string Name, JsonElement Value)> members = [];
         foreach (JsonProperty member in value.EnumerateObject())
         {
@@ -165,6 +171,17 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
     private static bool Lacks(Shape reader, ShapeMember? theirs, ShapeMember own) =>
         theirs is null ? reader.Kind != Shape.Opaque : theirs.IsComputed && !own.IsComputed;
 
+    private static void RequireSameMeaning(JsonElement value, string path, Shape own, Reader[] peers)
+    {
+        foreach (Reader peer in peers)
+        {
+            if (Labels.InObject(own, peer.Shape, new(JsonMarshal.GetRawUtf8Value(value))) is not null)
+            {
+                throw Refuse(peer, $"this '{path}'");
+            }
+        }
+    }
+
     private static void RequireMissing(JsonElement value, Shape own, Reader[] peers)
     {
         foreach (Reader peer in peers)
@@ -189,7 +206,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         _ when reader.Kind == own.Kind => true,
         Shape.List => value.ValueKind == JsonValueKind.Array,
         Shape.Set => value.ValueKind == JsonValueKind.Array
-            && !KindCheck.HasRepeats(JsonMarshal.GetRawUtf8Value(value)),
+            && KindCheck.StaysDistinct(JsonMarshal.GetRawUtf8Value(value), reader),
         Shape.Object or Shape.Map => value.ValueKind == JsonValueKind.Object && own.Kind == Shape.Opaque,
         _ => Conversion.IsExact(own, reader, JsonMarshal.GetRawUtf8Value(value)),
     };
@@ -205,7 +222,8 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
                 ? bits != 0 && (all & bits) == bits
                 : value.Split(", ").Contains(choice)));
         return reader.Cases.ContainsKey(value)
-            || (own.Kind == Shape.Choice && !own.Cases.Keys.Except(reader.Cases.Keys).Any(Uses));
+            || (own.Kind == Shape.Choice && !own.Cases.Keys.Except(reader.Cases.Keys).Any(Uses)
+                && Labels.InChoice(own, reader, value) is null);
     }
 
     private static Reader[] Map(Reader[] peers, Func<Reader, Shape> part) =>

@@ -66,13 +66,13 @@ internal sealed class EnumCodec<T>(
     }
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
-        shapes.Get(this, Shape.Choice, allowsNull, shape => AddCases(shape, isNumeric));
+        shapes.Get(this, Shape.Choice, allowsNull, shape => AddCases(shapes, shape, isNumeric));
 
-    internal override Shape DescribeKey(ShapeTable shapes) => AddCases(new(Shape.Choice), asNumbers: false);
+    internal override Shape DescribeKey(ShapeTable shapes) => AddCases(shapes, new(Shape.Choice), asNumbers: false);
 
     private static string TextOf(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    private Shape AddCases(Shape shape, bool asNumbers)
+    private Shape AddCases(ShapeTable shapes, Shape shape, bool asNumbers)
     {
         foreach ((string name, long number) in _values)
         {
@@ -85,6 +85,7 @@ internal sealed class EnumCodec<T>(
                                            select it.Name);
         shape.OwnNumbering = string.Join(',', _values.Select(it => $"{it.Name}={TextOf(it.Number)}"));
         shape.Numbering = asNumbers ? shape.OwnNumbering : "";
+        shape.Label = shapes.HasLabels && !asNumbers ? string.Join(',', _values.Select(it => TextOf(it.Number))) : "";
         return shape;
     }
 

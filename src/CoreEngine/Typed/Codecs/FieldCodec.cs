@@ -20,6 +20,9 @@ internal abstract class FieldCodec<TOwner>(string name)
     /// <summary>Commands and replies leave a null or a zero out, as a JSON context did.</summary>
     internal bool OmitsDefault { get; set; }
 
+    /// <summary>The JSON must have it, although 0.6.0 gave it an initial value.</summary>
+    internal bool IsDemanded { get; set; }
+
     /// <summary>For a computed property, a bit for each field that it reads. Null for a field.</summary>
     internal UInt128? Sources { get; set; }
 
@@ -95,7 +98,7 @@ internal sealed class FieldCodec<TOwner, T>(
     internal override object? ValueIn(TOwner owner) => get(owner);
 
     internal override TOwner Initialize(TOwner owner, List<FieldCodec<TOwner>> all) =>
-        initial is not null ? set(owner, initial())
+        initial is not null && !IsDemanded ? set(owner, initial())
         : Derivation is not null ? Derive(owner, all)
         : throw new JsonException(
             $"{label} is missing. Give it a default value that is a constant or null.", label, null, null);
@@ -126,7 +129,7 @@ internal sealed class FieldCodec<TOwner, T>(
     internal override ShapeMember Describe(ShapeTable shapes, bool addsNull = false)
     {
         Shape shape = addsNull ? codec.Describe(shapes, allowsNull: true) : codec.Describe(shapes);
-        string? text = shapes.Render(codec, shape, initial);
+        string? text = shapes.Render(codec, shape, IsDemanded && shapes.HasLabels ? null : initial);
         return new(shape, IsComputed: false, IsRequired: text is null && Derivation is null)
         {
             Initial = text,

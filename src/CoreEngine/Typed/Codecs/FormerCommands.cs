@@ -13,7 +13,8 @@ internal sealed class FormerCommands(Shape stored, Shape own)
     /// <returns>Null if this release reads all its commands as they were meant.</returns>
     internal static FormerCommands? Of(byte[] writer, Shape own) =>
         Shape.Parse(writer) is { MayBeOfJsonContext: false } stored && own.PairWith(stored).Any(static it =>
-            it.Own.Kind != it.Other.Kind || ChangedDefaults(it.Other, it.Own).Any() || MeansDefault(it.Other, it.Own))
+            it.Own.Kind != it.Other.Kind || ChangedDefaults(it.Other, it.Own).Any() || MeansDefault(it.Other, it.Own)
+            || Labels.Differ(it.Other, it.Own) || ComparesOtherwise(it.Other.Comparer, it.Own.Comparer))
             ? new(stored, own)
             : null;
 
@@ -36,6 +37,9 @@ internal sealed class FormerCommands(Shape stored, Shape own)
     private static IEnumerable<KeyValuePair<string, ShapeMember>> ChangedDefaults(Shape stored, Shape own) =>
         stored.Members.Where(it => it.Value.Initial is not null
             && own.Members.GetValueOrDefault(it.Key) is { IsComputed: false } ours && ours.Initial != it.Value.Initial);
+
+    private static bool ComparesOtherwise(ShapeComparer? stored, ShapeComparer? own) =>
+        stored is not null && (stored.Name, stored.IsSorted) != (own?.Name, own?.IsSorted);
 
     /// <summary>Whether the other release left a default comparer unmarked where this one would guess another. This
     /// one marks its own collections there.</summary>

@@ -50,8 +50,24 @@ internal sealed class KindCheck
             && it.Value.Values.IsSubsetOf(old.Values)).Value.Cause;
     }
 
+    /// <summary>Whether another release's set surely keeps each item of a list. Only that release can compare items
+    /// that may be equal with different texts, as 1.0 and 1.00 are.</summary>
+    internal static bool StaysDistinct(ReadOnlySpan<byte> array, Shape set) => PartsOf(array).Count <= 1
+        || (!HasRepeats(array) && (set.Item.Kind, set.Comparer?.Name ?? ComparerNames.Default) switch
+        {
+            ("String", var comparer) => comparer is "Ordinal"
+                || (comparer == ComparerNames.Default && set.Comparer is not { IsSorted: true }),
+            (Shape.Choice or "Guid" or "Char" or "DateOnly" or "Byte" or "SByte" or "Int16" or "UInt16" or "Int32"
+                or "UInt32" or "Int64" or "UInt64", var comparer) => comparer == ComparerNames.Default,
+            _ => false,
+        });
+
+    /// <summary>0.6.0 itself merged the items of a set, so they must merge again unless its type has changed.</summary>
+    private static bool WasDistinct(Shape stored, Shape own) => stored.IsCollection
+        && (stored.Comparer is not null || stored.Kind != own.Kind || stored.Item.Kind != own.Item.Kind);
+
     /// <summary>Whether an array has two items with the same text.</summary>
-    internal static bool HasRepeats(ReadOnlySpan<byte> array) =>
+    private static bool HasRepeats(ReadOnlySpan<byte> array) =>
         PartsOf(array) is var items && items.DistinctBy(static it => it.GetRawText()).Count() < items.Count;
 
     private static bool GainsOrder(Shape stored, Shape own) =>
@@ -81,9 +97,15 @@ internal sealed class KindCheck
 
     private void Walk(ref JsonCursor value, Shape stored, Shape own)
     {
+        JsonCursor whole = value;
         string? mark = own.IsCollection && ComparerMark.TryEnter(ref value, out string? name) ? name : null;
         WalkUnmarked(ref value, stored, own);
         ComparerMark.Leave(ref value, mark);
+        if (_source == Source.Log && own.Merges is { } merges && WasDistinct(stored, own)
+            && whole.Take() is var items && merges(items))
+        {
+            Add(items, "has items that are now equal, so one would be lost");
+        }
     }
 
     private void WalkUnmarked(ref JsonCursor value, Shape stored, Shape own)
@@ -95,7 +117,14 @@ internal sealed class KindCheck
         else if (value.Kind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map)
         {
             CheckOrder(value, stored, own);
-            WalkMembers(ref value, value.CaseIn(stored) ?? Shape.Any, value.CaseIn(own) ?? Shape.Any);
+            (stored, own) = (value.CaseIn(stored) ?? Shape.Any, value.CaseIn(own) ?? Shape.Any);
+            if (Labels.InObject(stored, own, value) is { } change)
+            {
+                JsonCursor whole = value;
+                Add(whole.Take(), change);
+            }
+
+            WalkMembers(ref value, stored, own);
         }
         else if (value.Kind == JsonValueKind.Array && own.IsCollection)
         {
@@ -123,6 +152,7 @@ internal sealed class KindCheck
                 Add(written, $"has a key of type {stored.Key.Kind} that {own.Key.Kind} does not hold exactly");
             }
 
+            CheckChoice(written, stored.Key, own.Key);
             string name = JsonCursor.Unescape(written);
             _path.Push(own.Kind == Shape.Map ? "[]" : "." + name);
             Walk(
@@ -148,6 +178,20 @@ internal sealed class KindCheck
             && own is { Kind: not Shape.Object, IsCollection: false } && !Conversion.IsExact(stored, own, token))
         {
             Add(token, $"has a value of type {stored.Kind} that {own.Kind} does not hold exactly");
+        }
+        else if (kind == JsonValueKind.String)
+        {
+            CheckChoice(token[1..^1], stored, own);
+        }
+    }
+
+    /// <param name="text">A value or a key as it is written, without the quotes.</param>
+    private void CheckChoice(ReadOnlySpan<byte> text, Shape stored, Shape own)
+    {
+        if (own.Kind == Shape.Choice && text is [.., >= (byte)'0' and <= (byte)'9']
+            && Labels.InChoice(stored, own, JsonCursor.Unescape(text)) is { } change)
+        {
+            Add(text, change);
         }
     }
 

@@ -28,6 +28,9 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     /// <summary>The last of a repeated member counts, as it did for a JSON context.</summary>
     internal bool AllowsRepeats { get; set; }
 
+    /// <inheritdoc cref="Shape.Label"/>
+    internal string Label { get; set; } = "";
+
     internal bool HasIdentity { get; set; } = hasIdentity;
 
     /// <summary>Set only for a type with fields from another source generator.</summary>
@@ -183,6 +186,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
         {
             shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
+            shape.Label = shapes.HasLabels ? Label : "";
             Computed.ForEach(property => shape.Computed[property.Name] = [.. Fields.ConvertAll(static it => it.Name)
                 .Where((_, index) => (property.Sources.GetValueOrDefault() & (UInt128.One << index)) != 0)]);
             Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));

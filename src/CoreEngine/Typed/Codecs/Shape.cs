@@ -14,7 +14,8 @@ internal sealed record ShapeMember(Shape Shape, bool IsComputed, bool IsRequired
     internal bool IsDerived { get; init; }
 }
 
-/// <summary>The structure of a JSON value. Its bytes have no name of the application's types.</summary>
+/// <summary>The structure of a JSON value. Of the application's types, its bytes name only subclasses.
+/// </summary>
 /// <param name="kind">One of the constants, or the name of a built-in scalar type.</param>
 internal sealed class Shape(string kind)
 {
@@ -26,10 +27,14 @@ internal sealed class Shape(string kind)
     internal const string Choice = "enum";
     private const byte Version = 1;
     private const byte ExactVersion = 2;
+    private const char LabelMark = '#';
 
     private static readonly EqualityComparer<Shape> Twins = EqualityComparer<Shape>.Create(
         static (one, other) => (one?.Twin ?? one) == (other?.Twin ?? other),
         static it => (it.Twin ?? it).GetHashCode());
+
+    /// <summary>The label is stored as the kind of a key, which 0.6.0 ignores for an object and an enum.</summary>
+    private Shape? _label;
 
     internal static Shape Any { get; } = new(Opaque) { IsNullable = true };
 
@@ -77,6 +82,17 @@ internal sealed class Shape(string kind)
     /// <summary>For a collection with a comparer. Null in a shape of 0.6.0 or earlier.</summary>
     internal ShapeComparer? Comparer { get; set; }
 
+    /// <summary>What a value's meaning depends on, although its JSON lacks it: an enum's numbers in the order of its
+    /// cases, a tuple's element names, or the name of a concrete class's subclass. Commas separate the parts.</summary>
+    internal string Label
+    {
+        get => field ?? "";
+        set => (field, _label) = (value, value is "" ? null : new(LabelMark + value));
+    }
+
+    /// <summary>For this release's set or dictionary: whether it takes two items of a command's JSON for one.</summary>
+    internal Func<ReadOnlySpan<byte>, bool>? Merges { get; set; }
+
     /// <summary>A shape that differs only in what is not stored. The bytes have one for both, as in 0.6.0.</summary>
     internal Shape? Twin { get; set; }
 
@@ -121,10 +137,10 @@ internal sealed class Shape(string kind)
     }
 
     /// <param name="hasNumbering">False gives the bytes of releases up to 0.5.0.</param>
-    /// <param name="hasComparers">False gives those of 0.6.0.</param>
+    /// <param name="hasComparers">False gives those of 0.6.0, which have no labels either.</param>
     internal byte[] ToBytes(bool hasNumbering = true, bool hasComparers = true)
     {
-        OrderedDictionary<Shape, int> all = Reachable();
+        OrderedDictionary<Shape, int> all = Reachable(hasLabels: hasNumbering && hasComparers);
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);
         writer.Write(IsExact ? ExactVersion : Version);
@@ -152,14 +168,14 @@ internal sealed class Shape(string kind)
     }
 
     /// <summary>Numbers this shape and all that it contains.</summary>
-    internal OrderedDictionary<Shape, int> Reachable()
+    internal OrderedDictionary<Shape, int> Reachable(bool hasLabels = false)
     {
         OrderedDictionary<Shape, int> all = new(Twins) { [this] = 0 };
         for (int next = 0; next < all.Count; next++)
         {
             Shape at = all.GetAt(next).Key;
             foreach (Shape part in at.Members.Values.Select(static each => each.Shape).Concat(at.Cases.Values)
-                .Append(at.Item).Append(at.Key))
+                .Append(at.Item).Append(hasLabels ? at._label ?? at.Key : at.Key))
             {
                 _ = all.TryAdd(part, all.Count);
             }
@@ -212,7 +228,7 @@ internal sealed class Shape(string kind)
     private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all)
     {
         writer.Write7BitEncodedInt(all[Item]);
-        writer.Write7BitEncodedInt(all[Key]);
+        writer.Write7BitEncodedInt(_label is not null && all.TryGetValue(_label, out int label) ? label : all[Key]);
         writer.Write7BitEncodedInt(Members.Count);
         foreach ((string name, ShapeMember member) in Members)
         {
@@ -235,6 +251,11 @@ internal sealed class Shape(string kind)
     {
         Shape Next() => all[reader.Read7BitEncodedInt()];
         (string text, Item, Key) = (reader.ReadString(), Next(), Next());
+        if (Key.Kind is [LabelMark, .. var label])
+        {
+            (Label, Key) = (label, Item);
+        }
+
         Comparer = IsCollection ? ShapeComparer.Parse(text) : null;
         (Numbering, Discriminator) = kind == Choice ? (text, "") : ("", Comparer is null ? text : "");
         for (int count = reader.Read7BitEncodedInt(); count > 0; count--)

@@ -16,6 +16,13 @@ internal sealed class ShapeTable(JsonUse use)
     /// <inheritdoc cref="Shape.IsExact"/>
     internal bool IsExact { get; init; }
 
+    /// <summary>Describes commands as 0.6.0 did.</summary>
+    internal bool IsFormer { get; init; }
+
+    /// <summary>Whether the shapes have labels and demanded members, which 0.6.0 lacks. Those that decide which hashes
+    /// are comparable have none.</summary>
+    internal bool HasLabels => IsExact || (use == JsonUse.Command && !IsFormer);
+
     /// <param name="describe">Adds the parts to a new shape.</param>
     internal Shape Get<T>(Codec<T> codec, string kind, bool allowsNull, Action<Shape> describe)
     {

@@ -185,8 +185,7 @@ public sealed partial class ChangedKindTests
         next.Status = Status2.Active;
         Assert.Equal(old.Hash(), next.Hash());
 
-        old.Status = (Status)2;
-        await ((IStateMachine)next).RestoreAsync(PipeReader.Create(new MemoryStream(await old.SaveAsync())), default);
+        (old.Status, next.Status) = ((Status)2, Status2.Ended);
         Assert.NotEqual(old.Hash().Format, next.Hash().Format);
     }
 

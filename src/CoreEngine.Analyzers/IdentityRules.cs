@@ -63,7 +63,7 @@ internal static class IdentityRules
                 it?.Type is { TypeKind: TypeKind.Class } type && IsInstance(it, project)
                 && (call.TargetMethod.Name is "ReferenceEquals"
                     || type.SelfAndBases().All(each => each.SpecialType != 0 || each.GetMembers("Equals").IsEmpty))
-                && Enumeration.Of(type, project) is null);
+                && !Enumeration.KeepsIdentity(type, [it], project));
     }
 
     private static bool Compares(IBinaryOperation test, IOperation[] sides, Project project)
@@ -76,7 +76,7 @@ internal static class IdentityRules
         return test.OperatorMethod is null && sides[0].Type!.IsReferenceType
             ? sides.Any(it => IsInstance(it, project)
                     || (project.Declares(it.Type) && !it.Type!.GetMembers("Equals").IsEmpty))
-                && sides.Any(it => Enumeration.Of(it.Type, project) is null)
+                && sides.Any(it => !Enumeration.KeepsIdentity(it.Type, sides, project))
             : HasComparedReference(sides[0].Type, project, 0);
     }
 

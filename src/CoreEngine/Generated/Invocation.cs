@@ -27,7 +27,7 @@ public abstract class Invocation
 
     internal abstract void Run(object machine, in CommandContext context);
 
-    internal abstract void WriteResult(IBufferWriter<byte> writer, bool sorts);
+    internal abstract void WriteResult(IBufferWriter<byte> writer, bool sorts, bool names);
 }
 
 /// <summary>A command, whatever the types of its arguments and result.</summary>

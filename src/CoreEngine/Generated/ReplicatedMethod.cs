@@ -124,7 +124,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     internal byte[] BytesOf(TResult result)
     {
         var json = new ArrayBufferWriter<byte>();
-        _replies.WriteReply(result, json, sorts: false);
+        _replies.WriteReply(result, json, sorts: false, names: true);
         return json.WrittenSpan.ToArray();
     }
 
@@ -157,7 +157,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         internal override void Run(object machine, in CommandContext context) =>
             _result = method._run(machine, Arguments, context);
 
-        internal override void WriteResult(IBufferWriter<byte> writer, bool sorts) =>
-            method._replies.WriteReply(_result, writer, sorts);
+        internal override void WriteResult(IBufferWriter<byte> writer, bool sorts, bool names) =>
+            method._replies.WriteReply(_result, writer, sorts, names);
     }
 }

@@ -82,9 +82,10 @@ public sealed partial class ReplicatedModel
     /// <summary>A field that caches a hash code, and comes back empty.</summary>
     public static ISerializer<T> Cache<T>(ISerializer<T> inner) => new CacheCodec<T>((Codec<T>)inner);
 
-    /// <summary>A class whose values are its static instances.</summary>
-    public static ISerializer<T> Instances<T>(ISerializer<T>? fields, Func<(string, T)[]> declared, bool isClosed)
-        where T : class => new InstanceCodec<T>((Codec<T>?)fields, declared, isClosed);
+    /// <summary>An immutable class with static instances.</summary>
+    public static ISerializer<T> Instances<T>(
+        ISerializer<T>? fields, Func<(string, T)[]> declared, bool isClosed, bool isValue)
+        where T : class => new InstanceCodec<T>((Codec<T>?)fields, declared, isClosed, isValue);
 
     /// <summary>Whether two collections order or match their keys alike.</summary>
     public static bool IsSameComparer(object? actual, object? expected) => ComparerNames.AreAlike(actual, expected);

@@ -217,7 +217,7 @@ public sealed partial class ReplicatedModel : IAlarms
     private sealed class ReplyFormat : VariantFormat<Invocation>
     {
         public override ISerializer<Invocation> ForReplies(Func<ApplyRules> rules) => new FunctionFormat<Invocation>(
-            (call, writer) => call.WriteResult(writer, rules().SortsReplies), Deserialize);
+            (call, writer) => call.WriteResult(writer, rules().SortsReplies, rules().Secret is not null), Deserialize);
     }
 
     private sealed class StateFormat(ReplicatedModel model) : VariantFormat<object>

@@ -128,7 +128,8 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
         bool isOld = migrations == 0 && (!rules.IsStrict || Json is null);
         var bytes = new StateBuffer((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
         string? loss = null;
-        (_format?.With((value, writer) => loss = Json!.Write(value, writer), _ => null) ?? _serializer)
+        bool isExact = rules.Secret is not null;
+        (_format?.With((value, writer) => loss = Json!.Write(value, writer, isExact), _ => null) ?? _serializer)
             .Serialize(state, bytes);
         _lastBytes = bytes.Length;
         if (loss is not null)
@@ -203,7 +204,7 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
         {
             int capacity = JsonTree.CapacityFor(state.Span);
             ISerializer<TState> serializer = owner._format?.With(
-                (value, output) => owner.Json!.WriteSorted(value, output, capacity), owner.Json!.ReadBack)
+                (value, output) => owner.Json!.WriteSorted(value, output, capacity, IsExact), owner.Json!.ReadBack)
                 ?? owner._serializer;
             TState copy = serializer.Deserialize(state.Span);
             if (owner.Json is not null && (isOld || !rules.NeedsEqualSnapshots))

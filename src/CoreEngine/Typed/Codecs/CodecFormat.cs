@@ -28,7 +28,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
         ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
-        if (JsonSink.Write(json ?? writer, codec, value, use) is { } loss)
+        if (JsonSink.Write(json ?? writer, codec, value, use, namesInstances: UseBeforeStrictMode is null) is { } loss)
         {
             throw new ArgumentException(loss, nameof(value));
         }
@@ -61,11 +61,12 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
                orderby differs descending
                select (member.Replica, shape, differs),
         ];
+        bool names = others.All(static it => it.Item2.Reachable().Keys.Any(part => part.Instances is not []));
         return new FunctionFormat<T>(
             (value, writer) =>
             {
                 ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
-                WriteCommand(value, json ?? writer, baseline, peers, others);
+                WriteCommand(value, json ?? writer, baseline, peers, others, names);
                 WriteStored(json, writer);
             },
             bytes => Form.ToJson(bytes) is var json && former is not null && json.SequenceEqual(bytes)
@@ -73,15 +74,16 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
                 : codec.Read(json, use));
     }
 
-    public ISerializer<T> ForReplies(Func<ApplyRules> rules) =>
-        new FunctionFormat<T>((value, writer) => WriteReply(value, writer, rules().SortsReplies), Deserialize);
+    public ISerializer<T> ForReplies(Func<ApplyRules> rules) => new FunctionFormat<T>(
+        (value, writer) => WriteReply(value, writer, rules().SortsReplies, rules().Secret is not null), Deserialize);
 
     /// <param name="sorts">Replicas sign the reply, so hash tables must give equal bytes.</param>
-    internal void WriteReply(T value, IBufferWriter<byte> writer, bool sorts)
+    /// <param name="names">No replica of 0.6.0 has to give the same bytes.</param>
+    internal void WriteReply(T value, IBufferWriter<byte> writer, bool sorts, bool names)
     {
         _hasKeys ??= Structure.Reachable().Keys.Any(static it => it.Kind is Codecs.Shape.Map or Codecs.Shape.Set);
         ArrayBufferWriter<byte>? unsorted = sorts && _hasKeys.Value ? new() : null;
-        if (JsonSink.Write(unsorted ?? writer, codec, value, use) is { } loss)
+        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names) is { } loss)
         {
             throw new UnserializableException(loss);
         }
@@ -119,11 +121,13 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     /// <param name="peers">The members whose commands have another structure.</param>
     /// <param name="others">Those, and the members that differ only in comparers. True where an unmarked
     /// collection would get another.</param>
+    /// <param name="names">Every member announces static instances, which 0.6.0 never does.</param>
     private void WriteCommand(
-        T value, IBufferWriter<byte> writer, Shape? baseline, (uint, Shape)[] peers, (uint, Shape, bool)[] others)
+        T value, IBufferWriter<byte> writer, Shape? baseline, (uint, Shape)[] peers, (uint, Shape, bool)[] others,
+        bool names)
     {
         ArrayBufferWriter<byte>? whole = baseline is null && others is [] ? null : new();
-        if (JsonSink.Write(whole ?? writer, codec, value, use, out bool hasMarks) is { } loss)
+        if (JsonSink.Write(whole ?? writer, codec, value, use, out bool hasMarks, namesInstances: names) is { } loss)
         {
             throw new CommandRefusedException(new Refusal(RefusalCode.NotSerializable), loss);
         }

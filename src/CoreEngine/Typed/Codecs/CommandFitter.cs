@@ -34,7 +34,8 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
             .. from member in readers.Members
                let shape = Shape.Parse(member.Shape)
                where shape is not null
-               where IsOther(shape) || own.PairWith(shape).Any(static it => Labels.Differ(it.Own, it.Other))
+               where IsOther(shape) || own.PairWith(shape).Any(static it =>
+                   Labels.Differ(it.Own, it.Other) || it.Own.Instances.Except(it.Other.Instances).Any())
                select (member.Replica, shape),
         ];
         Shape? first = Shape.Parse(readers.Baseline);
@@ -55,7 +56,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         {
             if (!Accepts(peer.Shape, own, value))
             {
-                throw Refuse(peer, own.Kind == Shape.Choice ? $"the value {value} of '{name}'" : $"this '{name}'");
+                throw Refuse(peer, IsName(own, value) ? $"the value {value} of '{name}'" : $"this '{name}'");
             }
         }
 
@@ -66,6 +67,13 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         else if (value.ValueKind != JsonValueKind.Null && own.IsCollection)
         {
             WriteItems(value, name, own, baseline == Added ? Added : baseline.Item, peers);
+        }
+        else if (value.ValueKind == JsonValueKind.Array && own.Instances is not [])
+        {
+            writer.WriteStartArray();
+            value[0].WriteTo(writer);
+            WriteObject(value[1], name, own, baseline, peers);
+            writer.WriteEndArray();
         }
         else
         {
@@ -203,6 +211,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         Shape.Opaque => true,
         _ when value.ValueKind == JsonValueKind.Null => reader.IsNullable,
         Shape.Choice => AcceptsChoice(reader, own, value.ToString()),
+        Shape.Object when IsName(own, value) => reader.Instances.Contains(value.ToString()),
         _ when reader.Kind == own.Kind => true,
         Shape.List => value.ValueKind == JsonValueKind.Array,
         Shape.Set => value.ValueKind == JsonValueKind.Array
@@ -210,6 +219,9 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         Shape.Object or Shape.Map => value.ValueKind == JsonValueKind.Object && own.Kind == Shape.Opaque,
         _ => Conversion.IsExact(own, reader, JsonMarshal.GetRawUtf8Value(value)),
     };
+
+    private static bool IsName(Shape own, JsonElement value) =>
+        own.Kind == Shape.Choice || (own.Kind == Shape.Object && value.ValueKind == JsonValueKind.String);
 
     private static bool AcceptsKey(Shape reader, Shape own, JsonProperty entry) => reader.Kind == Shape.Choice
         ? AcceptsChoice(reader, own, entry.Name)

@@ -55,7 +55,7 @@ internal sealed class FieldPrints<TMachine>
     }
 
     private static ulong FormatOf(string name, Shape shape) =>
-        JsonTree.Hash([.. Encoding.UTF8.GetBytes(name), .. shape.ToBytes(hasComparers: false)]);
+        JsonTree.Hash([.. Encoding.UTF8.GetBytes(name), .. shape.ToFormatBytes()]);
 
     /// <returns>Null if the field is too large, or has no hash that is equal in all processes.</returns>
     private (ulong Format, ulong Hash)? TryHash(Field field)

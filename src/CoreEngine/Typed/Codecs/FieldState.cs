@@ -36,9 +36,12 @@ internal sealed class FieldState<TMachine> : IStateJson
         }
 
         _initial = JsonElement.Parse(json.WrittenSpan, JsonTree.Deep);
-        _stored = DescribeStored(isExact: true);
+        _stored = DescribeStored(_initial, isExact: true);
         _exactBytes = _stored.ToBytes();
-        _formerBytes = DescribeStored(isExact: false).ToBytes(hasComparers: false);
+        json.Clear();
+        _ = Write(machine, json, isExact: false);
+        _formerBytes = DescribeStored(JsonElement.Parse(json.WrittenSpan, JsonTree.Deep), isExact: false)
+            .ToBytes(hasComparers: false);
         Shape = DescribeHashed();
 
         // 0.6.0 wrote the alphabetically first of an enum value's names.
@@ -53,7 +56,7 @@ internal sealed class FieldState<TMachine> : IStateJson
             choice.Numbering = $"{choice.IsFlags} {choice.Numbering is ""} {choice.Preferred}";
         }
 
-        _format = JsonTree.Hash(nameless.ToBytes(hasComparers: false));
+        _format = JsonTree.Hash(nameless.ToFormatBytes());
         _prints = new(machine, codec, Shape, nameless);
     }
 
@@ -76,15 +79,15 @@ internal sealed class FieldState<TMachine> : IStateJson
     public bool IsOwn(ReadOnlySpan<byte> shape) =>
         shape.SequenceEqual(_exactBytes) || shape.SequenceEqual(_formerBytes);
 
-    public string? Write(object? state, IBufferWriter<byte> output) =>
-        JsonSink.Write(output, _codec, (TMachine)state!, JsonUse.State);
+    public string? Write(object? state, IBufferWriter<byte> output, bool isExact) =>
+        JsonSink.Write(output, _codec, (TMachine)state!, JsonUse.State, namesInstances: isExact);
 
     public object? ReadBack(ReadOnlySpan<byte> json) => _codec.Read(json, JsonUse.State);
 
-    public void WriteSorted(object? state, IBufferWriter<byte> output, int capacity)
+    public void WriteSorted(object? state, IBufferWriter<byte> output, int capacity, bool isExact)
     {
         var json = new ArrayBufferWriter<byte>(capacity);
-        _ = JsonSink.Write(json, _codec, (TMachine)state!, JsonUse.State);
+        _ = Write(state, json, isExact);
         SortedJson.Write(output, json.WrittenSpan, Shape);
     }
 
@@ -120,17 +123,17 @@ internal sealed class FieldState<TMachine> : IStateJson
         }
     }
 
-    private Shape DescribeStored(bool isExact)
+    private Shape DescribeStored(JsonElement initial, bool isExact)
     {
         Shape shape = _codec.Describe(new(JsonUse.State) { IsExact = isExact });
 
         // A field with an empty name stands for the class, so its object's members are the class's own.
-        bool isRoot = _codec.Fields is not [{ Name: "" }] || (isExact && _initial.ValueKind == JsonValueKind.Object
+        bool isRoot = _codec.Fields is not [{ Name: "" }] || (isExact && initial.ValueKind == JsonValueKind.Object
             && shape is { Kind: Shape.Object, Cases.Count: 0 } && !shape.Reachable().Keys.Any(it =>
                 it.Item == shape || it.Members.Values.Any(member => member.Shape == shape)));
         foreach ((string name, ShapeMember member) in isRoot ? shape.Members : [])
         {
-            member.Initial = StateJson.SortedText(_initial.GetProperty(name), member.Shape);
+            member.Initial = StateJson.SortedText(initial.GetProperty(name), member.Shape);
         }
 
         return shape;

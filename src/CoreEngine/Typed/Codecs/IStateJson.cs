@@ -29,13 +29,14 @@ internal interface IStateJson
     bool IsOwn(ReadOnlySpan<byte> shape);
 
     /// <returns>The first part of the state that the JSON lacks, with the remedy, or null.</returns>
-    string? Write(object? state, IBufferWriter<byte> output);
+    string? Write(object? state, IBufferWriter<byte> output, bool isExact);
 
     /// <summary>Returns a copy of what was written, or throws if a part would be lost.</summary>
     object? ReadBack(ReadOnlySpan<byte> json);
 
     /// <param name="capacity">Bytes for the unsorted text.</param>
-    void WriteSorted(object? state, IBufferWriter<byte> output, int capacity);
+    /// <param name="isExact">No member runs 0.6.0, which could not read the name of a static instance.</param>
+    void WriteSorted(object? state, IBufferWriter<byte> output, int capacity, bool isExact);
 
     /// <param name="shape">The writer's shape, which is empty for 0.2.0.</param>
     /// <param name="hasLinks">A JSON context recorded that members share an array or a JSON node.</param>

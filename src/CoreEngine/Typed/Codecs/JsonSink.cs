@@ -35,6 +35,9 @@ internal sealed class JsonSink
     /// <summary>The JSON only orders the items of a collection.</summary>
     internal bool IsSortKey { get; private set; }
 
+    /// <summary>False if a replica of 0.6.0 may read the JSON, which needs the fields of a static instance.</summary>
+    internal bool NamesInstances { get; private set; } = true;
+
     /// <summary>The member that is being written, for messages.</summary>
     internal string Member { get; set; } = "";
 
@@ -42,16 +45,18 @@ internal sealed class JsonSink
     internal static int DepthMaxOf(JsonUse use) => use == JsonUse.State ? 256 : 64;
 
     /// <returns>What the JSON lacks, with the remedy, or null.</returns>
-    internal static string? Write<T>(IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use) =>
-        Write(output, codec, value, use, out _);
+    internal static string? Write<T>(
+        IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, bool namesInstances = true) =>
+        Write(output, codec, value, use, out _, namesInstances: namesInstances);
 
     internal static string? Write<T>(
-        IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, out bool hasMarks, bool isSortKey = false)
+        IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, out bool hasMarks, bool isSortKey = false,
+        bool namesInstances = true)
     {
         JsonSink sink = _unused ?? new();
         _unused = null;
         (sink.Use, sink.Member, sink._loss) = (use, "The value", null);
-        (sink.HasMarks, sink.IsSortKey) = (false, isSortKey);
+        (sink.HasMarks, sink.IsSortKey, sink.NamesInstances) = (false, isSortKey, namesInstances);
         sink.Writer.Reset(output);
         codec.Write(sink, value);
         sink.Writer.Flush();

@@ -79,7 +79,16 @@ internal sealed class JsonTree(CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
         ulong hash = 0;
-        if (value.Kind == JsonValueKind.Array)
+        if (value.Kind == JsonValueKind.Array && shape.Instances is not [])
+        {
+            // A twin counts as its static instance, which it is on a replica that has restored the fields of 0.6.0.
+            hash = value.NextItem() ? Hash(ref value, shape) : 0;
+            while (value.NextItem())
+            {
+                _ = value.Take();
+            }
+        }
+        else if (value.Kind == JsonValueKind.Array)
         {
             for (int index = 0; value.NextItem(); index++)
             {

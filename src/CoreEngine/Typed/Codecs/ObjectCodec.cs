@@ -100,6 +100,13 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             return default!;
         }
 
+        if (reader.TokenType == JsonTokenType.String && !typeof(T).IsValueType)
+        {
+            throw new JsonException(
+                $"The JSON has the text {JsonText.Quote(reader.GetString()!)} where the fields of a {typeof(T).Name} "
+                + "are expected. If it names a static instance, keep that instance, and keep the class immutable.");
+        }
+
         Expect(reader, JsonTokenType.StartObject);
         return Cases.Count > 0 && Discriminator.TryRead(ref reader)
             ? Discriminator.Find(Cases, ref reader).ReadFields(ref reader, use)

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Text;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -25,6 +26,10 @@ internal sealed class Shape(string kind)
     internal const string List = "list";
     internal const string Set = "set";
     internal const string Choice = "enum";
+
+    /// <summary>Begins the case that stores the name of a static instance. 0.6.0 finds no value with that case.
+    /// </summary>
+    private const string InstancePrefix = "$instance:";
     private const byte Version = 1;
     private const byte ExactVersion = 2;
     private const char LabelMark = '#';
@@ -71,6 +76,12 @@ internal sealed class Shape(string kind)
 
     /// <summary>The derived types by discriminator, or the values of an enum.</summary>
     internal OrderedDictionary<string, Shape> Cases { get; } = [];
+
+    /// <summary>The names that can stand for an object. Empty in a shape of 0.6.0 or earlier.</summary>
+    internal string[] Instances { get; set; } = [];
+
+    /// <summary>What decides which objects are hashed as such a name. This is not stored.</summary>
+    internal string InstanceFields { get; set; } = "";
 
     /// <summary>For an enum that is written as numbers: NAME=NUMBER of each value, separated by commas. It is stored in
     /// place of the discriminator, which older releases ignore for an enum.</summary>
@@ -161,10 +172,17 @@ internal sealed class Shape(string kind)
         {
             string? comparer = hasNumbering && hasComparers ? shape.Comparer?.Text : null;
             writer.Write(comparer ?? (shape.Kind == Choice && hasNumbering ? shape.Numbering : shape.Discriminator));
-            shape.WriteParts(writer, all);
+            shape.WriteParts(writer, all, hasNumbering && hasComparers ? shape.Instances : []);
         }
 
         return bytes.ToArray();
+    }
+
+    /// <summary>What a value's hash depends on besides its data.</summary>
+    internal byte[] ToFormatBytes()
+    {
+        string instances = string.Concat(Reachable().Keys.Select(static it => it.InstanceFields));
+        return [.. ToBytes(hasComparers: false), .. Encoding.UTF8.GetBytes(instances)];
     }
 
     /// <summary>Numbers this shape and all that it contains.</summary>
@@ -225,7 +243,7 @@ internal sealed class Shape(string kind)
     /// <summary>The shape of a member's value, or of a dictionary's.</summary>
     internal Shape ValueOf(ShapeMember? member) => member?.Shape ?? Item;
 
-    private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all)
+    private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all, string[] instances)
     {
         writer.Write7BitEncodedInt(all[Item]);
         writer.Write7BitEncodedInt(_label is not null && all.TryGetValue(_label, out int label) ? label : all[Key]);
@@ -239,8 +257,9 @@ internal sealed class Shape(string kind)
             writer.Write(member.Initial ?? "");
         }
 
-        writer.Write7BitEncodedInt(Cases.Count);
-        foreach ((string name, Shape derived) in Cases)
+        writer.Write7BitEncodedInt(Cases.Count + instances.Length);
+        foreach ((string name, Shape derived) in
+            Cases.Concat(instances.Select(it => KeyValuePair.Create(InstancePrefix + it, Item))))
         {
             writer.Write(name);
             writer.Write7BitEncodedInt(all[derived]);
@@ -268,7 +287,15 @@ internal sealed class Shape(string kind)
 
         for (int count = reader.Read7BitEncodedInt(); count > 0; count--)
         {
-            Cases.Add(reader.ReadString(), Next());
+            (string name, Shape derived) = (reader.ReadString(), Next());
+            if (kind == Object && name.StartsWith(InstancePrefix, StringComparison.Ordinal))
+            {
+                Instances = [.. Instances, name[InstancePrefix.Length..]];
+            }
+            else
+            {
+                Cases.Add(name, derived);
+            }
         }
     }
 }

@@ -47,7 +47,8 @@ internal sealed class ShapeTable(JsonUse use)
         var json = new ArrayBufferWriter<byte>();
         try
         {
-            if (initial is null || JsonSink.Write(json, codec, initial(), use) is not null)
+            bool names = IsExact || use != JsonUse.State;
+            if (initial is null || JsonSink.Write(json, codec, initial(), use, names) is not null)
             {
                 return null;
             }

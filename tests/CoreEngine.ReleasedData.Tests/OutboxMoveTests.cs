@@ -12,7 +12,7 @@ using Xunit;
 
 namespace CoreEngine.ReleasedData.Tests;
 
-#pragma warning disable CE1009 // Emit can reject as late, and the analyzer does not report that.
+#pragma warning disable CE1009 // These classes assign before they reject.
 public sealed partial class OutboxMoveTests : IDisposable
 {
     private const string Remedy = "UndoesAssignments = true";
@@ -41,6 +41,8 @@ public sealed partial class OutboxMoveTests : IDisposable
         Assert.Contains(Remedy, await RunAsync(new BareTill()), StringComparison.Ordinal);
         string count = await RunAsync(new UndoingTill());
         Assert.Contains($"outbox: {count} invoices", await File.ReadAllLinesAsync($"{path}.txt"));
+        Assert.Contains("gave another result", await RunAsync(new KeepingTill()), StringComparison.Ordinal);
+        File.Delete(Path.Combine(_root, "replica-1", "state-1.hash"));
         Assert.Equal($"{Convert.ToInt64(count, null) + 1}", await RunAsync(new KeepingTill()));
     }
 
@@ -124,7 +126,7 @@ public sealed partial class OutboxMoveTests : IDisposable
         public void Sell(string? customer, int bytes)
         {
             Count++;
-            Emit(customer!, new byte[bytes]);
+            Emit(customer ?? throw new CommandRejectedException("nobody"), new byte[bytes]);
         }
     }
 

@@ -53,6 +53,7 @@ internal static class StateCheck
         return Describe(group.Name, reported) is { } found
             ? $"{found}, and a newcomer would copy one. First rebuild or retire those that are wrong"
             : silent is [] ? null
+            : group.Runtime.Context.Shard.DiskProblem is { } full ? $"the states cannot be compared, because {full}"
             : $"replica {string.Join(", ", silent)} did not report its state of group '{group.Name}' in time, and a "
                 + "newcomer may copy it. See its status and its DigestEvery, then repeat the change, or stop it first";
     }

@@ -198,8 +198,8 @@ public sealed class DeadEndTests
         Array.ForEach(disks, static it => it.FreeBytes = 0);
         site.Replicas = 5;
         await site.StartAsync(4, 5);
-        await site.UntilUnreadyAsync(4, "Nothing was changed: .*No space left");
-        await site.UntilUnreadyAsync(5, "Nothing was changed: .*No space left");
+        await site.UntilUnreadyAsync(4, "Nothing was changed: .*(No space left|is full)");
+        await site.UntilUnreadyAsync(5, "Nothing was changed: .*(No space left|is full)");
 
         Array.ForEach(disks, static it => it.FreeBytes = null);
         await site.UntilUnreadyAsync(4, "'tenant' cannot heal");

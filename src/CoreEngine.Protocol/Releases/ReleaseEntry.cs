@@ -66,10 +66,6 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
 
     internal CommandOutcome[] Outcomes { get; init; } = [];
 
-    /// <summary>Such an entry changes no ledger.</summary>
-    internal static bool HasOutcomes(ReadOnlySpan<byte> payload) =>
-        payload is [(byte)ReleaseAction.Confirm or (byte)ReleaseAction.Testify, ..];
-
     /// <summary>Whether a record is such an entry, valid or not.</summary>
     internal static bool IsIn(ReadOnlySpan<byte> record, out Entry entry)
     {

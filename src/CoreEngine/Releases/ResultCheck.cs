@@ -26,21 +26,12 @@ internal sealed class ResultCheck(
         + "or a random value";
 
     private readonly GroupContext _group = runtime.Context;
+    private readonly Seniority _seniority = new(runtime.Context);
     private ReleaseLedger _ledger = new();
     private Configuration? _members;
 
-    /// <summary>The build that the members have run for the longest time. Null unless one runs another than this.
-    /// </summary>
-    private ulong? _seniorBuild;
-
-    /// <summary>Most voters run that build, so some of them are almost surely up.</summary>
-    private bool _isSeniorMajority;
-
     /// <summary>The held batch: its first entry, its tally, the last entry counted, and since when it waits.</summary>
     private (ulong First, OutcomeTally Tally, ulong Counted, long SinceNs)? _held;
-
-    /// <summary>The senior build confirmed the last batch, so it is worth waiting for.</summary>
-    private bool _awaitsSenior = true;
 
     /// <summary>Acknowledged outcomes that the others should learn, until the log has them.</summary>
     private ReleaseEntry? _testimony;
@@ -60,8 +51,8 @@ internal sealed class ResultCheck(
 
     public bool MayHold => IsMixed || outcomes.Recorded is not null;
 
-    /// <summary>A member runs another build than this replica, and all of them log outcomes.</summary>
-    internal bool IsMixed => _seniorBuild is not null;
+    /// <inheritdoc cref="Seniority.IsMixed"/>
+    internal bool IsMixed => _seniority.IsMixed;
 
     private ulong OwnBuild => negotiation.Own.Build;
 
@@ -159,7 +150,7 @@ internal sealed class ResultCheck(
         if (isTestimony)
         {
             _testimony = (entry.Replica, entry.Basis) == (_group.Shard.Replica, _testimony?.Basis) ? null : _testimony;
-            _awaitsSenior |= _isSeniorMajority && IsSenior(entry.Replica);
+            _seniority.Heard(entry.Replica);
         }
 
         ulong at = entry.Basis;
@@ -227,12 +218,8 @@ internal sealed class ResultCheck(
             outbox.Propose(testimony);
         }
 
-        // If the builds differ in a result, it is best that the new one pauses and the deployment halts.
-        long graceNs = !_awaitsSenior || OwnBuild == _seniorBuild ? 0
-            : _isSeniorMajority ? _group.Shard.ProposalTimeoutNs / 2
-            : _group.Shard.LeaderlessTimeoutNs / 4;
         _held = _group.Pause is null ? _held : null;
-        if (_held is { } held && outbox.HasReached(held.SinceNs + graceNs)
+        if (_held is { } held && outbox.HasReached(held.SinceNs + _seniority.GraceNs)
             && outbox.IsDue(ReleaseAction.Confirm, held.First))
         {
             outbox.Propose(Entry(ReleaseAction.Confirm, held.First, outcomes.Last, outcomes.Computed));
@@ -241,8 +228,6 @@ internal sealed class ResultCheck(
 
     /// <summary>This replica ran the command after others had, and has no record that it ran it before.</summary>
     private bool IsSecondHand(ulong index) => index >= outcomes.UnrecordedFrom && index < _liveAfter;
-
-    private bool IsSenior(uint replica) => _ledger.Find(replica)?.Release.Build == _seniorBuild;
 
     /// <summary>With HotStuff a member waits for several others, even if they have nothing to tell.</summary>
     private void Testify(ulong first, ulong last)
@@ -256,14 +241,7 @@ internal sealed class ResultCheck(
     private void ReadMembers()
     {
         _members = _group.Configuration;
-        LedgerMember[] known = [.. _ledger.Members.Where(it => _members.Find(it.Replica) is not null)];
-        bool isMixed = _ledger.Secret is not null && HasPeers
-            && Array.Exists(known, it => it.Release.Build != OwnBuild);
-        _seniorBuild = isMixed ? known.MinBy(static it => it.ChangedAt)!.Release.Build : null;
-        _awaitsSenior |= !isMixed;
-        uint[] voters = [.. from member in _members.Members.ToArray() where member.MayLead select member.Replica];
-        int seniors = voters.Count(it => it == _group.Shard.Replica ? OwnBuild == _seniorBuild : IsSenior(it));
-        _isSeniorMajority = isMixed && 2 * seniors > voters.Length;
+        _seniority.Update(_ledger, OwnBuild);
     }
 
     private void Keep()
@@ -296,10 +274,8 @@ internal sealed class ResultCheck(
 
         if (tally.IsConfirmed)
         {
-            _awaitsSenior = tally.Supporters.All(IsSenior);
-            if (!_awaitsSenior && _isSeniorMajority && OwnBuild == _seniorBuild && _testimony is null)
+            if (_seniority.Confirmed(tally.Supporters) && _testimony is null)
             {
-                // The others have stopped waiting for this build, and will do so again when they hear from it.
                 Testify(outcomes.Last, outcomes.Last);
             }
 
@@ -336,12 +312,17 @@ internal sealed class ResultCheck(
     {
         for (; !records.IsEmpty; records = records[RecordHeader.SizeAt(records, out _)..])
         {
-            if (ReleaseEntry.IsIn(records, out Entry logged) && ReleaseEntry.HasOutcomes(logged.Payload)
-                && ReleaseEntry.Read(logged.Payload) is { } entry
-                && (_group.Options.Protocol.TrustsPeers
+            if (!ReleaseEntry.IsIn(records, out Entry logged) || ReleaseEntry.Read(logged.Payload) is not { } entry
+                || !(_group.Options.Protocol.TrustsPeers
                     || (entry.Replica == logged.Origin.Replica && _members!.Find(entry.Replica) is { MayLead: true })))
             {
-                tally.Add(entry.Replica, entry.Basis, entry.Outcomes);
+                continue;
+            }
+
+            tally.Add(entry.Replica, entry.Basis, entry.Outcomes);
+            if (entry.Release is { } release)
+            {
+                _seniority.Foresee(entry.Replica, RecordHeader.IndexOf(records), release.Build);
             }
         }
     }

@@ -27,6 +27,7 @@ internal sealed class RebuildRequests(
     private long _warnAtNs;
     private long _expiresNs;
     private long _transferAtNs;
+    private long _transferDelayNs;
 
     /// <summary>The lowest snapshot index that each rebuilding member can use.</summary>
     internal Dictionary<uint, ulong> Open { get; } = [];
@@ -91,13 +92,18 @@ internal sealed class RebuildRequests(
 
         if (group.Pause is not { } pause)
         {
+            _transferDelayNs = 0;
             return;
         }
 
         // A paused leader could neither run the leader's jobs nor take a snapshot for anyone.
         if (group.Core.Status.Role == Role.Leader && outbox.HasReached(_transferAtNs))
         {
-            _transferAtNs = _shard.Now + _shard.ProposalTimeoutNs;
+            // A leader that has just been elected is in contact with nobody, so its first attempt fails.
+            _transferDelayNs =
+                long.Min(long.Max(2 * _transferDelayNs, _shard.LeaderlessTimeoutNs / 2), _shard.ProposalTimeoutNs);
+            _transferAtNs = _shard.Now + _transferDelayNs;
+            _ = outbox.HasReached(_transferAtNs);
             long withinNs = ShardContext.Nanoseconds(TransferTimeout.Of(group));
             _ = driver.TransferAsync(0, withinNs, TransferKind.Stalled).AsTask();
         }

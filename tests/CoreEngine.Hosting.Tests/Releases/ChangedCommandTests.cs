@@ -44,7 +44,9 @@ public partial class ChangedCommandTests
     public async Task It_is_checked_on_the_commands_that_it_missed(StateKind kind, bool isByzantine)
     {
         await using Deployment service = await Deployment.StartAsync<OldChange>(kind, isByzantine, new());
-        await service.ExpectAsync(0);
+
+        // A typed call waits until the new group has its secret, from which on results are checked.
+        Assert.Equal("0", (await service.SendAsync(3, new OldDeposit(0))).Reply);
         await service.StopAsync(3);
         Assert.Equal("10", (await service.SendAsync(1, new OldDeposit(10))).Reply);
 

@@ -347,6 +347,16 @@ internal sealed class ResultCheck(
     {
         record.Doubt(index, right);
         _group.Report(LogEvent.ReplayDiffers, difference);
+        if (runtime.Applier.Store is not null && _seniority.IsOutvoted && !_group.Options.Rebuild)
+        {
+            // The database has committed that result, so it has diverged as if a comparison had shown it.
+            Divergence.Stop(
+                _group,
+                $"this replica of group '{_group.Name}' has stopped because its database has diverged: {difference}. "
+                + $"{Causes}. {remedy}. The next start takes a peer's state");
+            return;
+        }
+
         bool heals = HasPeers && (!IsMixed || _group.Options.Rebuild);
         if (heals && !IsMixed)
         {

@@ -29,6 +29,9 @@ internal sealed class Seniority(GroupContext group)
         : HasMajority ? group.Shard.ProposalTimeoutNs / 2
         : group.Shard.LeaderlessTimeoutNs / 4;
 
+    /// <summary>Most voters run an older build than this replica.</summary>
+    internal bool IsOutvoted => _own != _senior && HasMajority;
+
     /// <summary>Most voters run the senior build, so some of them are almost surely up.</summary>
     private bool HasMajority => 2 * SeniorVoters > Voters.Count();
 
@@ -43,7 +46,8 @@ internal sealed class Seniority(GroupContext group)
         LedgerMember[] known = [.. ledger.Members.Where(it => _members.Find(it.Replica) is not null)];
         bool isMixed = ledger.Secret is not null && _members.Members.Length > 1
             && Array.Exists(known, it => it.Release.Build != ownBuild);
-        _senior = isMixed ? known.MinBy(static it => it.ChangedAt)!.Release.Build : null;
+        _senior = !isMixed ? null : known.GroupBy(static it => it.Release.Build)
+            .MinBy(static build => (build.Min(static it => it.ChangedAt), -build.Count()))!.Key;
         _isAwaited |= !isMixed;
     }
 

@@ -30,8 +30,8 @@ public partial class ChangedCommandTests
         await service.ExpectAsync(0);
 
         Assert.NotEqual(CommandStatus.Applied, (await service.SendAsync(3, new Deposit(10))).Status);
-        Assert.Equal(RefusalCode.ReplicaPaused, (await service.ReadAsync(3)).Point.Refusal.Code);
-        Assert.True(service.HasLogged(3, "declare an application version"));
+        Assert.Equal(RefusalOf(kind), (await service.ReadAsync(3)).Point.Refusal.Code);
+        await UntilAsync(() => service.HasLogged(3, "declare an application version"));
         await service.ExpectAsync(10, 1, 2);
 
         await service.DeployAsync<OldChange>(new(), 3);
@@ -53,7 +53,7 @@ public partial class ChangedCommandTests
         await service.DeployAsync<Change>(WithFee, 3);
         QueryResult<long> read = default;
         await UntilAsync(async () =>
-            (read = await service.ReadAsync(3)).IsGranted || read.Point.Refusal.Code == RefusalCode.ReplicaPaused);
+            (read = await service.ReadAsync(3)).IsGranted || read.Point.Refusal.Code == RefusalOf(kind));
         Assert.False(read.IsGranted);
     }
 
@@ -73,6 +73,19 @@ public partial class ChangedCommandTests
         await service.UntilPausedAsync(1);
         await service.DeployAsync<Change>(WithFee, 1);
         await service.ExpectAsync(9);
+    }
+
+    [SimulatedFact]
+    public async Task The_more_common_build_goes_first_in_a_new_group()
+    {
+        await using var cluster = new HostCluster(3, engine => _add(engine));
+        _add = static engine => engine.AddGroup<LeakyJar>("jar");
+        await cluster.StartAsync(1);
+        _add = static engine => engine.AddGroup<Jar>("jar");
+        await cluster.StartAllAsync();
+        _ = await cluster.Group<LeakyJar>().AddAsync(10);
+        await UntilPausedAsync(cluster, 1);
+        Assert.Equal(10, (await cluster.Group<Jar>(2).CountAsync()).Value);
     }
 
     [SimulatedTheory]
@@ -198,6 +211,9 @@ public partial class ChangedCommandTests
         void Inject(CoreEngineBuilder engine, Release release) => engine.Services.AddSingleton(release).AddSingleton(
             all => Path.Combine(cluster.Root, $"{all.GetRequiredService<IConfiguration>()["CoreEngine:Replica"]}.db"));
     }
+
+    private static RefusalCode RefusalOf(StateKind kind) =>
+        kind == StateKind.Sqlite ? RefusalCode.GroupFaulted : RefusalCode.ReplicaPaused;
 
     private static Task UntilPausedAsync(HostCluster cluster, int replica) =>
         UntilAsync(async () => await cluster.CheckAsync(replica, "ready") is { Status: HealthStatus.Unhealthy } it

@@ -3,7 +3,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Web;
 
 /// <summary>The state of "bench clients". The load tool compiles this file too, because it runs the replicas.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Totals
 {
     private readonly Dictionary<string, long> _totals = [];

@@ -120,7 +120,7 @@ public class AnalyzerTests
     [Fact]
     public async Task A_nullable_number_can_have_a_default() => Assert.Empty(await AnalyzeAsync(
         """
-        [Replicated] partial class Till
+        [Replicated(Deterministic = true)] partial class Till
         {
             [Command] public void Pay(double? rate = 0.5, float? least = float.NaN, decimal? fee = 1m) { }
         }
@@ -132,7 +132,8 @@ public class AnalyzerTests
     {
         GeneratorDriver driver = CSharpGeneratorDriver.Create(new ReplicatedGenerator());
         object After(string body) => (driver = driver.RunGenerators(Prelude.AddSyntaxTrees(
-            CSharpSyntaxTree.ParseText($"[Replicated] partial class A {{ [Command] public {body}; }}"))))
+            CSharpSyntaxTree.ParseText(
+                $"[Replicated(Deterministic = true)] partial class A {{ [Command] public {body}; }}"))))
             .GetRunResult().Results[0].GeneratedSources[0].SourceText;
 
         Assert.Same(After("int B() => 1"), After("int B() => 2"));

@@ -101,7 +101,7 @@ public sealed class ChangedMeaningTests
 
     private static Release ReleaseOf(string type, string types, string value) => new(
         "",
-        $"{LibraryTypeTests.Root(type, value)} {types} [Replicated] partial class Shop {{ "
+        $"{LibraryTypeTests.Root(type, value)} {types} [Replicated(Deterministic = true)] partial class Shop {{ "
         + $"List<{type}> _it = Root.Sample.It is {{ }} it ? [it] : []; [Command] public void Put({type} it) {{ }} }}");
 
     private static CodecFormat<Invocation> FormatOf(Release release) =>

@@ -8,7 +8,8 @@ namespace CoreEngine.Analyzers.Tests;
 
 public sealed class GeneratedFieldTests
 {
-    private const string Shop = "[Replicated] partial class Shop { [Command] public void Add() { } ";
+    private const string Shop =
+        "[Replicated(Deterministic = true)] partial class Shop { [Command] public void Add() { } ";
 
     [Theory]
     [InlineData("")]
@@ -31,7 +32,8 @@ public sealed class GeneratedFieldTests
     {
         using Release with = new(
             "",
-            "[Replicated] partial class Shop([NotStored] ILogger? log) { public Shop() : this(null) { } [Command] "
+            "[Replicated(Deterministic = true)] partial class Shop([NotStored] ILogger? log) "
+            + "{ public Shop() : this(null) { } [Command] "
             + "public void Add() { } partial int Count { get; } [NotStored] partial object Cache { get; } }",
             "partial class Shop { partial int Count { get => field; } partial object Cache { get => field; } "
             + "long _sum = 5; object? Log => log; }");

@@ -94,7 +94,8 @@ public sealed class LibraryInstanceTests
     public async Task A_corrected_label_changes_no_hash()
     {
         const string Shop = """
-            [Replicated] partial class Shop { Plan _plan = Plan.Silver; [Command] public void Set() => _plan = null; }
+            [Replicated(Deterministic = true)]
+            partial class Shop { Plan _plan = Plan.Silver; [Command] public void Set() => _plan = null; }
             """;
         using Release first = new("", PlanOf(Plans, "") + Shop),
             second = new("", PlanOf(Plans.Replace("silver", "shiny", StringComparison.Ordinal), "") + Shop);

@@ -148,7 +148,8 @@ public sealed class LibraryTypeTests
     [Fact]
     public async Task A_new_private_field_is_not_taken_from_the_initial_state()
     {
-        const string Shop = "[Replicated] partial class Shop { A _a = new(1); [Command] public void Add() { } }";
+        const string Shop =
+            "[Replicated(Deterministic = true)] partial class Shop { A _a = new(1); [Command] public void Add() { } }";
         using Release old = new("public struct A(int n) { int _days = n; }", Shop);
         using Release next = new("public struct A(int n) { int _days = n, _hours = n * 24; }", Shop);
 
@@ -213,7 +214,8 @@ public sealed class LibraryTypeTests
     public void A_library_that_was_replaced_without_a_build_is_refused(string library, string error)
     {
         using Release release = new(
-            "public class A { int _count; }", "[Replicated] partial class Shop { [Command] public void Add(A a) { } }");
+            "public class A { int _count; }",
+            "[Replicated(Deterministic = true)] partial class Shop { [Command] public void Add(A a) { } }");
         release.ReplaceLibrary(library);
 
         Assert.Contains(

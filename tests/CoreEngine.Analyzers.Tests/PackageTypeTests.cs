@@ -88,7 +88,7 @@ public sealed partial class PackageTypeTests
         public string Name { get => field; init => field = value.Trim(); } = null!;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Till
     {
         private readonly SortedDictionary<OrderId, Sale> _sales = [];

@@ -10,7 +10,7 @@ internal sealed partial record Add(string Name, int Amount = 1, int ReplyPadding
 internal sealed record Total(double Value, string Padding, DateTimeOffset Time);
 
 /// <summary>Keeps a total for each name. Special names and amounts make it fail in each possible way.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Tally
 {
     [StoredAs("")]

@@ -14,7 +14,7 @@ using Npgsql;
 namespace CoreEngine.Postgres;
 
 /// <summary>Emits the next numbers below the command's, so proposing a command twice is harmless.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Numbers : ReplicatedOutbox
 {
     internal const int Keys = 97;

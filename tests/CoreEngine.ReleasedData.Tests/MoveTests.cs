@@ -86,7 +86,7 @@ public sealed partial class MoveTests : IDisposable
         return pause ?? await SampleCluster.QueryAsync(group.As<IShop>(), static it => it.Describe());
     }
 
-    [Replicated(KeepsJsonFormat = true, ReadsWith = nameof(FromStored))]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, ReadsWith = nameof(FromStored))]
     internal sealed partial class Shop : IShop
     {
         private readonly Dictionary<string, int> _stock = [];
@@ -114,7 +114,7 @@ public sealed partial class MoveTests : IDisposable
             : stored;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class WrongMember
     {
         private int _total;
@@ -123,7 +123,7 @@ public sealed partial class MoveTests : IDisposable
         public int Stock(string item, int count = 0) => _total += item.Length * count;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class ForgottenMember
     {
         private int _total;
@@ -132,7 +132,7 @@ public sealed partial class MoveTests : IDisposable
         public int Stock(string item) => _total += item.Length;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class WrongCommand
     {
         private int _total;
@@ -142,7 +142,7 @@ public sealed partial class MoveTests : IDisposable
     }
 
     /// <summary>It sees the log as if a wrapper had written it.</summary>
-    [Replicated(KeepsJsonFormat = true, ReadsWith = nameof(FromStored))]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, ReadsWith = nameof(FromStored))]
     internal sealed partial class WrongFormat
     {
         private int _total;
@@ -154,7 +154,7 @@ public sealed partial class MoveTests : IDisposable
             Encoding.UTF8.GetBytes($"~{Convert.ToBase64String(stored)}");
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class WithoutJsonFormat
     {
         private int _total;

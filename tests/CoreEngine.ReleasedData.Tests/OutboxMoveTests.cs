@@ -116,7 +116,7 @@ public sealed partial class OutboxMoveTests : IDisposable
 
     internal sealed record Sale(string Customer, int Bytes);
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class Moved : ReplicatedOutbox, ICounter
     {
         [StoredAs("")]
@@ -130,7 +130,7 @@ public sealed partial class OutboxMoveTests : IDisposable
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Split : ReplicatedOutbox, ICounter
     {
         public long Count { get; private set; }
@@ -144,7 +144,7 @@ public sealed partial class OutboxMoveTests : IDisposable
     }
 
     /// <summary>It announces the commands that a JSON context would, and applies them alike.</summary>
-    [Replicated(UndoesAssignments = true)]
+    [Replicated(Deterministic = true, UndoesAssignments = true)]
     internal sealed partial class LikeContext : ReplicatedOutbox, ICounter
     {
         [StoredAs("")]
@@ -158,7 +158,7 @@ public sealed partial class OutboxMoveTests : IDisposable
         }
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class SilentTill : ReplicatedOutbox, ICounter
     {
         [StoredAs("")]
@@ -174,7 +174,7 @@ public sealed partial class OutboxMoveTests : IDisposable
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class BareTill : ReplicatedOutbox, ICounter
     {
         [StoredAs("")]
@@ -190,7 +190,7 @@ public sealed partial class OutboxMoveTests : IDisposable
         }
     }
 
-    [Replicated(KeepsJsonFormat = true, UndoesAssignments = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, UndoesAssignments = true)]
     internal sealed partial class UndoingTill : ReplicatedOutbox, ICounter
     {
         [StoredAs("")]
@@ -206,7 +206,7 @@ public sealed partial class OutboxMoveTests : IDisposable
         }
     }
 
-    [Replicated(KeepsJsonFormat = true, UndoesAssignments = false)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, UndoesAssignments = false)]
     internal sealed partial class KeepingTill : ReplicatedOutbox, ICounter
     {
         [StoredAs("")]

@@ -70,7 +70,7 @@ internal static partial class FillingState
 
     internal sealed record Order(string Text, int Count);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Shop([NotStored] bool migrates, [NotStored] bool sorts) : ITypedMachine
     {
         [StoredAs("")]

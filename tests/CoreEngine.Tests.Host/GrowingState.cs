@@ -47,7 +47,7 @@ internal static partial class GrowingState
 
     private static int Parse(string number) => int.Parse(number, CultureInfo.InvariantCulture);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Notes
     {
         private List<string> _notes = [];

@@ -1,7 +1,7 @@
 using CoreEngine.Recipes.Outbox;
 
 /// <summary>Records each sale, and sends its invoice to another system.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 sealed partial class Sales : ReplicatedOutbox
 {
     private readonly List<string> _ids = [];

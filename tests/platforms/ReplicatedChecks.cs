@@ -77,7 +77,7 @@ internal sealed class Seal(int code)
 internal sealed record DepotReport(
     string Name, Labelled<Parcel> Parcel, Labelled<Shelf>? Shelf, int? SealCode, DateTimeOffset? Due, int Inspections);
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Depot(string name)
 {
     private readonly List<Labelled<Parcel>> _parcels = [];

@@ -20,6 +20,10 @@ cp "$here"/../CoreEngine.ReleasedData.Tests/Samples/*.cs "$here/../../src/CoreEn
 if grep -qs 'class JsonFormat<' "$tree/src/CoreEngine/Typed/JsonFormat.cs"; then
     cp "$here"/json-contexts/*.cs "$work/src"
 fi
+# Up to 0.6.0, every class was deterministic, and the attribute had no such setting.
+if ! grep -qs 'ReplicatedAttribute.Deterministic' "$tree"/src/CoreEngine/PublicAPI.*.txt; then
+    sed -i -E 's/Deterministic = true(, )?//' "$work"/src/*.cs
+fi
 cat >"$work/src/Samples.csproj" <<PROJECT
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>

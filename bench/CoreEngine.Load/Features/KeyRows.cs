@@ -105,7 +105,7 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
     }
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Stock
 {
     private readonly Dictionary<string, long> _items = [];

@@ -109,7 +109,7 @@ internal static class OutboxRows
     }
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Emitter : ReplicatedOutbox
 {
     private long _emitted;

@@ -121,7 +121,7 @@ internal static class PauseReplica
         Enumerable.Range(0, count).Select(static number => KeyValuePair.Create($"item-{number}", (long)number));
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class MutableCounts
 {
     private Dictionary<string, long> _counts = [];
@@ -133,7 +133,7 @@ internal sealed partial class MutableCounts
     public long Increment(string key) => ++_counts[key];
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class ImmutableCounts
 {
     private ImmutableDictionary<string, long> _counts = [];

@@ -50,7 +50,7 @@ internal sealed class EntryCounter : IStateMachine
     }
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class GeneratedStock
 {
     private readonly Dictionary<string, long> _items = [];

@@ -7,7 +7,7 @@ internal sealed record KeyRingChange(string Xml, bool IsRemoval);
 
 /// <summary>The elements of a key ring.</summary>
 /// <remarks>Every release stores the state as a bare array, and the command without a name.</remarks>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class KeyRingMachine
 {
     internal const int MaxElements = 4096;

@@ -10,6 +10,12 @@ namespace CoreEngine;
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, Inherited = false)]
 public sealed class ReplicatedAttribute : Attribute
 {
+    /// <summary>Logs commands instead of their changes, and runs each on every replica. HotStuff and proofs need it.
+    /// The default is false.</summary>
+    /// <remarks>A command must then depend only on the state and its arguments. An exception other than a rejection
+    /// stops the group.</remarks>
+    public bool Deterministic { get; set; }
+
     /// <summary>Set it if the class takes over a group that used a JSON context. Enums then stay numbers, and commands
     /// keep their computed properties. The default is false.</summary>
     public bool KeepsJsonFormat { get; set; }

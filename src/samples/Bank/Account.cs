@@ -1,5 +1,5 @@
 /// <summary>The replicated state: one balance.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 sealed partial class Account
 {
     private long _balance;

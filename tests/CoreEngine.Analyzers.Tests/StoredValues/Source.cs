@@ -17,7 +17,7 @@ internal sealed class Source(Release release)
 
     internal string Application(IEnumerable<Instance> samples) => $$"""
         {{Lines(release.Types.Take(release.Home == Home.Application ? int.MaxValue : 1).Select(Declare))}}
-        [Replicated] public sealed partial class Holder : IProbe
+        [Replicated(Deterministic = true)] public sealed partial class Holder : IProbe
         {
         {{Lines(Root.Fields.Select(it => $"    {StoredAs(it)}public {Of(it.Type)} {it.Name}{Initializer(it)};"))}}
             [NotStored] public object? Held { get; set; }
@@ -27,7 +27,7 @@ internal sealed class Source(Release release)
             }
             {{Report}}
         }
-        [Replicated] public sealed partial class Caller : IProbe
+        [Replicated(Deterministic = true)] public sealed partial class Caller : IProbe
         {
             [NotStored] public object? Held { get; set; }
             [Command] public void Put({{List(Parameters.Select(Parameter))}}) => Held = {{New(Root, Lower)}};

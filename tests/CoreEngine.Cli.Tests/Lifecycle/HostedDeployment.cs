@@ -347,7 +347,7 @@ internal sealed partial class HostedDeployment : IDeployment
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Numbers
     {
         public List<int> State { get; } = [];

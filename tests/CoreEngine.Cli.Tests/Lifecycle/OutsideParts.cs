@@ -53,7 +53,7 @@ internal sealed partial class OutsideParts : IEffectSink
         : part == Parts.Locks ? numbers
         : _effects.Values.Distinct();
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Emitter : ReplicatedOutbox
     {
         private int _count;

@@ -49,7 +49,7 @@ internal sealed class RemotePart : IAsyncDisposable
     }
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Marks
 {
     private readonly List<int> _numbers = [];

@@ -92,7 +92,7 @@ public sealed partial class FullMemoryTests
         Assert.Equal(Outcome.Committed, (await unawaited).Receipt.Outcome);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Mailbox : ReplicatedOutbox
     {
         private readonly List<string> _letters = [];

@@ -2,7 +2,7 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Hosting.Tests.Clients;
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Notes
 {
     private readonly SortedDictionary<string, string> _texts = [];
@@ -26,7 +26,7 @@ internal sealed partial class Notes
 }
 
 /// <summary>The next release of <see cref="Notes"/>.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class NewNotes
 {
     private readonly SortedDictionary<string, string> _texts = [];

@@ -108,7 +108,7 @@ internal abstract class MemoryBalance([NotStored] Release release) : ReplicatedC
         $"{Balance += release.Effect(command, context) + Drift}{release.Unit}";
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class OldMemoryAccount(Release release) : MemoryBalance(release)
 {
     public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
@@ -118,7 +118,7 @@ internal sealed partial class OldMemoryAccount(Release release) : MemoryBalance(
     public string PayIn(long amount, CommandContext context) => Book(new OldDeposit(amount), context);
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class MemoryAccount(Release release) : MemoryBalance(release)
 {
     public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
@@ -151,7 +151,7 @@ internal abstract class OutboxBalance([NotStored] Release release) : ReplicatedO
         $"{Balance += release.Effect(command, context) + Drift}{release.Unit}";
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class OldOutboxAccount(Release release) : OutboxBalance(release)
 {
     public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
@@ -161,7 +161,7 @@ internal sealed partial class OldOutboxAccount(Release release) : OutboxBalance(
     public string PayIn(long amount, CommandContext context) => Book(new OldDeposit(amount), context);
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class OutboxAccount(Release release) : OutboxBalance(release)
 {
     public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
@@ -205,7 +205,7 @@ internal abstract class SqlBalance(Release release, string path)
     private void Add(long amount) => Execute("UPDATE account SET balance = balance + $1", amount);
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class OldSqlAccount(Release release, string path) : SqlBalance(release, path)
 {
     public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
@@ -215,7 +215,7 @@ internal sealed partial class OldSqlAccount(Release release, string path) : SqlB
     public string PayIn(long amount, CommandContext context) => Book(new OldDeposit(amount), context);
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class SqlAccount(Release release, string path) : SqlBalance(release, path)
 {
     public override ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>

@@ -228,7 +228,7 @@ public partial class ChangedCommandTests
         return cluster;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Jar
     {
         private int _coins;
@@ -250,7 +250,7 @@ public partial class ChangedCommandTests
         internal sealed record Receipt(int Left);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class LeakyJar
     {
         private readonly int _leak = 1;
@@ -266,7 +266,7 @@ public partial class ChangedCommandTests
     }
 
     /// <summary>Its command fills a new field, so only the replies could be compared.</summary>
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class LabelledJar
     {
         private int _coins;

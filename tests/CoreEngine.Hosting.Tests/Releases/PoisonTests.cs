@@ -331,7 +331,7 @@ public sealed partial class PoisonTests : IAsyncLifetime
 
     internal sealed record Rules(int Version, long Bad, Action Fail);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Till([NotStored] Rules rules)
     {
         private long _total;
@@ -381,7 +381,7 @@ public sealed partial class PoisonTests : IAsyncLifetime
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Reminders : ReplicatedOutbox
     {
         private DateTimeOffset? _due;

@@ -403,16 +403,16 @@ public sealed partial class ReplayTests : IAsyncLifetime
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Course(Rules rules) : Enrolment(rules);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class MigratedCourse(Rules rules) : Enrolment(rules)
     {
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [static state => state];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Hall([NotStored] Rules rules)
     {
         internal const int Blocking = 99;
@@ -441,7 +441,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         }
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class StatusOrder
     {
         public Status State { get; private set; }
@@ -450,7 +450,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         public void Set([StoredAs("")] Status status) => State = status;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class RenumberedOrder
     {
         public Renumbered State { get; private set; }
@@ -459,7 +459,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         public void Set([StoredAs("")] Renumbered status) => State = status;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class NamedOrder
     {
         public Named State { get; private set; }
@@ -471,7 +471,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         public void Set([StoredAs("")] Named status) => State = status;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class ExtendedOrder
     {
         public Extended State { get; private set; }
@@ -480,7 +480,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         public void Set([StoredAs("")] Extended status) => State = status;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class Guests
     {
         [Command, StoredAs("")]

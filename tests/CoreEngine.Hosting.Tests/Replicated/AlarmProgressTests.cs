@@ -110,7 +110,7 @@ public sealed class AlarmProgressTests
     }
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Renewals
 {
     private readonly List<DateTimeOffset> _dues = [];
@@ -197,7 +197,7 @@ internal sealed partial class Jobs(EngineOptions options)
     private void Work() => Execute(Query("SELECT step FROM jobs LIMIT 1", static row => row.GetString(0))[0]);
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Reminders() : ReplicatedOutbox(new() { MaxEffects = 10, HeadroomEffects = 1 })
 {
     private int _left;

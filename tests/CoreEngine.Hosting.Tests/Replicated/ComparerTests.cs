@@ -229,7 +229,7 @@ public sealed partial class ComparerTests
 
     internal sealed record Ballot(HashSet<string> Voters);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Keeper
     {
         private Bag? _bag;
@@ -247,7 +247,7 @@ public sealed partial class ComparerTests
         public Bag? Kept() => _tags == 0 ? _bag : null;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Polls
     {
         private readonly Dictionary<int, HashSet<string>> _voters = [];
@@ -262,7 +262,7 @@ public sealed partial class ComparerTests
         public bool Has(int poll, string name) => _voters[poll].Contains(name);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class PlainPolls
     {
         private readonly Dictionary<int, HashSet<string>> _voters = [];
@@ -274,7 +274,7 @@ public sealed partial class ComparerTests
         public bool Has(int poll, string name) => _voters[poll].Contains(name);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class MixedPolls
     {
         private readonly Dictionary<int, HashSet<string>> _voters = [];
@@ -284,7 +284,7 @@ public sealed partial class ComparerTests
             _voters[poll] = poll == 1 ? new HashSet<string>(StringComparer.OrdinalIgnoreCase) { name } : [name];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class MigratedPolls
     {
         private readonly Dictionary<int, HashSet<string>> _voters = [];
@@ -303,7 +303,7 @@ public sealed partial class ComparerTests
         public bool Has(int poll, string name) => _voters[poll].Contains(name);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Exact
     {
         private readonly HashSet<string> _names = [];
@@ -314,7 +314,7 @@ public sealed partial class ComparerTests
         public bool Add(string name) => _names.Add(name);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Loose
     {
         private readonly HashSet<string> _names =

@@ -144,7 +144,7 @@ public sealed partial class InstanceTests
 
     internal sealed record Choice(Plan Plan, Color Color, Phase Phase, Fee Fee);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Tenants
     {
         private readonly List<Choice> _choices = [];

@@ -95,7 +95,7 @@ public sealed partial class JsonFormatTests
     internal sealed record Light(
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsOn = true);
 
-    [Replicated(KeepsJsonFormat = true, FollowsJsonAttributes = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, FollowsJsonAttributes = true)]
     internal sealed partial class Following
     {
         private Paint? _last;
@@ -104,7 +104,7 @@ public sealed partial class JsonFormatTests
         public Paint Mix([StoredAs("")] Paint paint) => _last ??= paint;
     }
 
-    [Replicated(KeepsJsonFormat = true, FollowsJsonAttributes = false)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, FollowsJsonAttributes = false)]
     internal sealed partial class Moved
     {
         private Paint? _last;
@@ -113,7 +113,7 @@ public sealed partial class JsonFormatTests
         public Paint Mix([StoredAs("")] Paint paint) => _last ??= paint;
     }
 
-    [Replicated(KeepsJsonFormat = true, FollowsJsonAttributes = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true, FollowsJsonAttributes = true)]
     internal sealed partial class Lamp
     {
         private Light? _last;

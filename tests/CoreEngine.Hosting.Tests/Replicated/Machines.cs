@@ -10,7 +10,7 @@ namespace CoreEngine.Hosting.Tests.Replicated;
 
 internal sealed record Expiry(int Seat, DateTimeOffset Due, DateTimeOffset Ran);
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Theatre
 {
     private readonly SortedDictionary<int, DateTimeOffset> _holds = [];
@@ -79,7 +79,7 @@ internal sealed partial class Diary(EngineOptions options)
         Execute("DELETE FROM notes WHERE until <= $1", context.Time.ToUnixTimeSeconds());
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Mailer : ReplicatedOutbox
 {
     private int _sent;
@@ -94,7 +94,7 @@ internal sealed partial class Mailer : ReplicatedOutbox
     protected override string? KeyOf(Invocation command) => Methods.Send.TryRead(command, out var it) ? it.To : null;
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Ticker
 {
     private DateTimeOffset _next;
@@ -107,7 +107,7 @@ internal sealed partial class Ticker
     private void Tick(CommandContext context) => (_next, _ticks) = (context.Time, _ticks + 1);
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Viewer
 {
     private readonly List<int> _items = [];

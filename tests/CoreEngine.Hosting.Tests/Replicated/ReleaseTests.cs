@@ -232,7 +232,7 @@ public sealed partial class ReleaseTests
         protected override long Apply(long command, CommandContext context) => State += command;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class Shop
     {
         private readonly List<Line> _lines = [];
@@ -245,7 +245,7 @@ public sealed partial class ReleaseTests
         }
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class Visits
     {
         [StoredAs("")]
@@ -255,7 +255,7 @@ public sealed partial class ReleaseTests
         public long Add([StoredAs("")] long amount) => _count += amount;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class First
     {
         private readonly List<Item> _items = [];
@@ -270,7 +270,7 @@ public sealed partial class ReleaseTests
         private sealed record Item(Size Size);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Second
     {
         [StoredAs("Items")]
@@ -299,7 +299,7 @@ public sealed partial class ReleaseTests
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Third
     {
         private int _total;
@@ -338,7 +338,7 @@ public sealed partial class ReleaseTests
         public Dictionary<string, T> ByName { get; } = new(StringComparer.OrdinalIgnoreCase);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Depot
     {
         [Command]
@@ -347,7 +347,7 @@ public sealed partial class ReleaseTests
 
     internal sealed record Setting(bool Migrates = false, int Start = 0);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Counted(Setting setting)
     {
         [NotStored]

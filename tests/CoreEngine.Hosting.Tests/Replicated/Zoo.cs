@@ -69,7 +69,7 @@ internal sealed record Census(
     DateTimeOffset At,
     UInt128 Grains);
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Zoo
 {
     private static readonly IComparer<int> Falling = Comparer<int>.Create(static (a, b) => b.CompareTo(a));

@@ -77,7 +77,11 @@ internal sealed partial record Price
         FormatBases.BytesOf(FormatBases.ExpandMoney(JsonNode.Parse(stored)!));
 }
 
-[Replicated(KeepsJsonFormat = true, ReadsWith = nameof(FromStored), WritesCommandsWith = nameof(ToStored))]
+[Replicated(
+    Deterministic = true,
+    KeepsJsonFormat = true,
+    ReadsWith = nameof(FromStored),
+    WritesCommandsWith = nameof(ToStored))]
 internal sealed partial class Payments
 {
     [StoredAs("")]
@@ -113,7 +117,11 @@ internal sealed partial class Payments
     }
 }
 
-[Replicated(KeepsJsonFormat = true, ReadsWith = nameof(FromStored), WritesCommandsWith = nameof(ToStored))]
+[Replicated(
+    Deterministic = true,
+    KeepsJsonFormat = true,
+    ReadsWith = nameof(FromStored),
+    WritesCommandsWith = nameof(ToStored))]
 internal sealed partial class Letters : ReplicatedOutbox
 {
     [StoredAs("")]
@@ -134,7 +142,7 @@ internal sealed partial class Letters : ReplicatedOutbox
         Encoding.UTF8.GetBytes($"~{Convert.ToBase64String(json)}");
 }
 
-[Replicated(KeepsJsonFormat = true, RestoresCopies = true)]
+[Replicated(Deterministic = true, KeepsJsonFormat = true, RestoresCopies = true)]
 internal sealed partial class Blobs
 {
     internal List<byte[]> All { get; } = [];
@@ -150,7 +158,11 @@ internal sealed partial class Blobs
     }
 }
 
-[Replicated(KeepsJsonFormat = true, ReadsWith = nameof(FromStored), WritesCommandsWith = nameof(ToStored))]
+[Replicated(
+    Deterministic = true,
+    KeepsJsonFormat = true,
+    ReadsWith = nameof(FromStored),
+    WritesCommandsWith = nameof(ToStored))]
 internal sealed partial class Shelf
 {
     [StoredAs("")]
@@ -172,7 +184,7 @@ internal sealed partial class Shelf
         + JsonNode.Parse(json)!["Left"]!["Name"]!.ToJsonString() + """},"Right":{"$ref":"2"}}""");
 }
 
-[Replicated(KeepsJsonFormat = true, UndoesAssignments = true)]
+[Replicated(Deterministic = true, KeepsJsonFormat = true, UndoesAssignments = true)]
 internal sealed partial class Evens : ReplicatedOutbox
 {
     [StoredAs("")]

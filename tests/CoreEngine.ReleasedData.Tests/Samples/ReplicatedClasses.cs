@@ -15,7 +15,7 @@ internal enum Tier
 internal sealed record Ticket(Guid Id, int Number, long Serial, double Odds, Tier Tier, DateTimeOffset SoldAt);
 
 /// <summary>Uses every call of <see cref="CommandRandom"/>, and keeps the values.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Raffle
 {
     private readonly Dictionary<string, Ticket> _tickets = [];
@@ -129,7 +129,7 @@ internal sealed partial class Ledger(string database) : ReplicatedDatabase(() =>
 }
 
 /// <summary>Emits effects from commands and from an alarm. All have one key, which fixes their order.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class Mailer : ReplicatedOutbox
 {
     private readonly List<(string Name, DateTimeOffset Due)> _reminders = [];

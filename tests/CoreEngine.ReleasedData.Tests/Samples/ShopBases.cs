@@ -7,7 +7,7 @@ using Microsoft.Data.Sqlite;
 
 namespace CoreEngine.ReleasedData.Tests.Samples;
 
-[Replicated(KeepsJsonFormat = true, ReadsWith = nameof(FromStored))]
+[Replicated(Deterministic = true, KeepsJsonFormat = true, ReadsWith = nameof(FromStored))]
 internal sealed partial class MemoryShop
 {
     [StoredAs("")]
@@ -46,7 +46,7 @@ internal sealed partial class SqlShop(string database) : ReplicatedDatabase(() =
         MemoryShop.FromStored(stored, type);
 }
 
-[Replicated(KeepsJsonFormat = true, UndoesAssignments = true)]
+[Replicated(Deterministic = true, KeepsJsonFormat = true, UndoesAssignments = true)]
 internal sealed partial class Till : ReplicatedOutbox
 {
     [StoredAs("")]
@@ -56,7 +56,7 @@ internal sealed partial class Till : ReplicatedOutbox
     public long Propose([StoredAs("")] ShopCommand command) => Run(MemoryShop.AsRead(command, RulesLevel));
 }
 
-[Replicated(KeepsJsonFormat = true)]
+[Replicated(Deterministic = true, KeepsJsonFormat = true)]
 internal sealed partial class Points([NotStored] int version)
 {
     protected override int ApplicationVersion => version;

@@ -114,7 +114,7 @@ public sealed partial class MachineSimulationTests
         Faults = TimeSpan.FromSeconds(3),
     };
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Sum([NotStored] int salt)
     {
         public int State { get; private set; }

@@ -23,7 +23,7 @@ internal sealed record Reply1(long Balance);
 /// <summary>Adds a field.</summary>
 internal sealed record Reply2(long Balance, long Fee);
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class FirstBank(BankSetup setup) : Bank(setup)
 {
     private readonly Dictionary<int, long> _balances = [];
@@ -46,7 +46,7 @@ internal sealed partial class FirstBank(BankSetup setup) : Bank(setup)
 }
 
 /// <summary>Adds an optional parameter.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class BonusBank(BankSetup setup) : Bank(setup)
 {
     private readonly Dictionary<int, long> _balances = [];
@@ -94,7 +94,7 @@ internal abstract class LaterBank(BankSetup setup) : Bank(setup)
     }
 }
 
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class TransferBank(BankSetup setup) : LaterBank(setup)
 {
     private readonly Dictionary<int, long> _balances = [];
@@ -116,7 +116,7 @@ internal sealed partial class TransferBank(BankSetup setup) : LaterBank(setup)
 }
 
 /// <summary>Renames a field.</summary>
-[Replicated]
+[Replicated(Deterministic = true)]
 internal sealed partial class RenamedBank(BankSetup setup, [NotStored] bool migrates) : LaterBank(setup)
 {
     private readonly Dictionary<int, long> _accounts = [];

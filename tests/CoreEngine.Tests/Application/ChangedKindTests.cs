@@ -283,7 +283,7 @@ public sealed partial class ChangedKindTests
     [Replicated]
     internal sealed partial record Grant(Dictionary<Rights, Rights> All);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Before : Machine
     {
         public long Total { get; set; }
@@ -305,7 +305,7 @@ public sealed partial class ChangedKindTests
         public Voucher Voucher { get; set; } = new(1);
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class After([NotStored] Migration[] migrations) : Machine
     {
         public double Total { get; }
@@ -327,19 +327,19 @@ public sealed partial class ChangedKindTests
         protected override IReadOnlyList<Migration> StateMigrations => migrations;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Plan : Machine
     {
         public Status Status { get; set; }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Plan2 : Machine
     {
         public Status2 Status { get; set; }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Calls
     {
         [Query]

@@ -127,7 +127,7 @@ public sealed partial class CommandFitTests
 
     internal sealed record Tagged(List<string> List, Dictionary<string, int>? Map, HashSet<string>? Set);
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Versions
     {
         [Command]

@@ -126,7 +126,7 @@ public sealed partial class FormerStateTests
         public long Euros => Cents / 100;
     }
 
-    [Replicated(KeepsJsonFormat = true)]
+    [Replicated(Deterministic = true, KeepsJsonFormat = true)]
     internal sealed partial class Priced : ReplicatedClass
     {
         internal Price Price { get; } = new(100);
@@ -137,7 +137,7 @@ public sealed partial class FormerStateTests
         public int Age { get; set; }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Frozen
     {
         internal ImmutableList<User> Users { get; private set; } = [];
@@ -146,20 +146,20 @@ public sealed partial class FormerStateTests
         public User Add(string name) => (Users = Users.Add(new(name)))[^1];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Notes : ReplicatedClass
     {
         [StoredAs("")]
         internal Dictionary<string, string> All { get; } = [];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class NamedNotes : ReplicatedClass
     {
         internal Dictionary<string, string> All { get; } = [];
     }
 
-    [Replicated(ReadsWith = nameof(FromStored))]
+    [Replicated(Deterministic = true, ReadsWith = nameof(FromStored))]
     internal sealed partial class CopiedNotes : ReplicatedClass
     {
         [StoredAs("")]
@@ -169,19 +169,19 @@ public sealed partial class FormerStateTests
             Serializers.CopyReferences(stored);
     }
 
-    [Replicated(RestoresCopies = true)]
+    [Replicated(Deterministic = true, RestoresCopies = true)]
     internal sealed partial class Copying : ReplicatedClass
     {
         internal List<User> Users { get; } = [];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Blobs : ReplicatedClass
     {
         internal ImmutableList<byte[]> All { get; } = [];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Crowd : ReplicatedClass
     {
         internal ImmutableDictionary<string, Person> People { get; } = ImmutableDictionary<string, Person>.Empty;

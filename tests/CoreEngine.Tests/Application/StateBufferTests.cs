@@ -48,7 +48,7 @@ public sealed partial class StateBufferTests
         Assert.Equal(expected.ToArray(), buffer.Finish().ToArray());
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Text
     {
         private readonly List<string> _lines = [];

@@ -179,13 +179,13 @@ public sealed partial class StoredStateTests
         }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Roll : Machine
     {
         public List<Tag> Users { get; } = [];
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Renamed([NotStored] Migration[] migrations) : Machine
     {
         public List<Tag> Customers { get; } = [];
@@ -193,7 +193,7 @@ public sealed partial class StoredStateTests
         protected override IReadOnlyList<Migration> StateMigrations => migrations;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Added : Machine
     {
         public List<Ranked> Users { get; } = [];
@@ -201,7 +201,7 @@ public sealed partial class StoredStateTests
         public int Limit { get; } = 10;
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Table : Machine
     {
         public Dictionary<string, HashSet<string>> Sets { get; set; } = [];

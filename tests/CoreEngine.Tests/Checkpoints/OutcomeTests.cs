@@ -361,7 +361,7 @@ public sealed partial class OutcomeTests
             command >= 0 ? 2 * command : throw new CommandRejectedException("negative");
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Lister([NotStored] string order)
     {
         [Command, StoredAs("")]
@@ -378,7 +378,7 @@ public sealed partial class OutcomeTests
         public long Tip { get; set; }
     }
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Cashier
     {
         [Command, StoredAs("")]

@@ -24,7 +24,7 @@ public sealed partial class ProvenValuesTests
     public void A_command_that_cannot_be_read_matches_nothing() =>
         Assert.False(ProvenValues.IsCommand("""{"Paid":"much"}"""u8, new(1), Till.Methods.Pay.Arguments));
 
-    [Replicated]
+    [Replicated(Deterministic = true)]
     internal sealed partial class Till
     {
         [Command, StoredAs("")]

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Typed;
 
 namespace CoreEngine;
 
@@ -26,7 +27,9 @@ public enum CommandStatus : byte
 public readonly struct CommandResult<TReply>
 {
     private readonly TReply _reply;
-    private readonly string? _error;
+
+    /// <summary>A string or a <see cref="Typed.Rejection"/>. One field keeps the result small.</summary>
+    private readonly object? _error;
 
     internal CommandResult(in Receipt receipt, CommandStatus status, TReply reply = default!, string? error = null)
     {
@@ -35,6 +38,9 @@ public readonly struct CommandResult<TReply>
         _reply = reply;
         _error = error;
     }
+
+    internal CommandResult(in Receipt receipt, Rejection rejection)
+        : this(receipt, CommandStatus.Rejected) => _error = rejection;
 
     /// <summary>The outcome of the command.</summary>
     public CommandStatus Status { get; }
@@ -49,11 +55,14 @@ public readonly struct CommandResult<TReply>
     /// <summary>Why there is no reply, or null if there is one.</summary>
     public string? Error => Status switch
     {
-        CommandStatus.Refused => _error ?? Receipt.Refusal.ToString(),
+        CommandStatus.Refused => (string?)_error ?? Receipt.Refusal.ToString(),
         CommandStatus.Unknown =>
             "The call timed out, or this replica stopped or lost its leader. The command may or may not take effect.",
-        _ => _error,
+        _ => Rejection?.Message ?? (string?)_error,
     };
+
+    /// <summary>Null unless the command was rejected.</summary>
+    internal Rejection? Rejection => _error as Rejection;
 
     /// <summary>Whether the command had an idempotency key, which makes a retry safe.</summary>
     internal bool HasKey { get; init; }

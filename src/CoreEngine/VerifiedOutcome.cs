@@ -2,6 +2,7 @@ using System;
 using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Typed;
 
 namespace CoreEngine;
 
@@ -40,12 +41,16 @@ public sealed class VerifiedOutcome
     internal static VerifiedOutcome? Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new FieldReader(bytes);
+        var status = (CommandStatus)reader.Number((ulong)CommandStatus.Refused);
+        var refusal = (RefusalCode)reader.Number(byte.MaxValue);
+        ulong repeatOf = reader.Number();
+        ReadOnlySpan<byte> reply = reader.Bytes(Limits.ReplyBytesMax);
         var outcome = new VerifiedOutcome
         {
-            Status = (CommandStatus)reader.Number((ulong)CommandStatus.Refused),
-            Refusal = (RefusalCode)reader.Number(byte.MaxValue),
-            RepeatOf = reader.Number(),
-            Reply = reader.Bytes(Limits.ReplyBytesMax).ToArray(),
+            Status = status,
+            Refusal = refusal,
+            RepeatOf = repeatOf,
+            Reply = (status == CommandStatus.Rejected ? ReplyCodec.TextOf(reply) : reply).ToArray(),
         };
         return reader.IsComplete && outcome.Status != CommandStatus.Unknown ? outcome : null;
     }

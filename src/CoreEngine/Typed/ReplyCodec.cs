@@ -1,15 +1,21 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.Text;
 using CoreEngine.Model;
 
 namespace CoreEngine.Typed;
 
 /// <summary>A typed reply is a <see cref="CommandStatus"/> byte, then the value or an error in UTF-8.</summary>
-/// <remarks>Sessions cache replies in replicated state, so an error must not quote the runtime's messages.</remarks>
+/// <remarks>A rejection's text may be followed by the names of its exception's types, each after a separator. Sessions
+/// cache replies in replicated state, so an error that each replica writes must not quote the runtime's messages.
+/// </remarks>
 internal static class ReplyCodec
 {
     private const int ErrorCharsMax = 4096;
+
+    /// <summary>UTF-8 never contains this byte.</summary>
+    private const byte Separator = 0xFF;
 
     internal static void WriteStatus(ArrayBufferWriter<byte> buffer, CommandStatus status)
     {
@@ -24,6 +30,24 @@ internal static class ReplyCodec
         _ = Encoding.UTF8.GetBytes(error.AsSpan(0, int.Min(error.Length, ErrorCharsMax)), buffer);
         return buffer.WrittenSpan;
     }
+
+    /// <summary>Writes a rejection with its type, which 0.6.0 cannot read. It does not throw.</summary>
+    internal static ReadOnlySpan<byte> WriteFailure(ArrayBufferWriter<byte> buffer, Exception error)
+    {
+        var rejection = Rejection.Of(error);
+        _ = WriteError(buffer, CommandStatus.Rejected, rejection.Message);
+        foreach (string type in rejection.IsPlain ? [] : rejection.Types)
+        {
+            buffer.Write([Separator]);
+            _ = Encoding.UTF8.GetBytes(type, buffer);
+        }
+
+        return buffer.WrittenSpan;
+    }
+
+    /// <param name="rejection">The reply without its status.</param>
+    internal static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> rejection) =>
+        rejection.IndexOf(Separator) is >= 0 and int end ? rejection[..end] : rejection;
 
     internal static CommandResult<T> Read<T>(in Receipt receipt, ReadOnlySpan<byte> bytes, ISerializer<T> serializer) =>
         receipt.Outcome == Outcome.Committed && bytes is [(byte)CommandStatus.Applied, ..]
@@ -53,14 +77,30 @@ internal static class ReplyCodec
             return new(receipt, receipt.Outcome == Outcome.Refused ? CommandStatus.Refused : CommandStatus.Unknown);
         }
 
-        if (bytes is [(byte)CommandStatus.Rejected or (byte)CommandStatus.ReplyLost, ..])
+        if (bytes is [(byte)CommandStatus.Rejected, ..])
         {
-            return new(receipt, (CommandStatus)bytes[0], error: Encoding.UTF8.GetString(bytes[1..]));
+            return new(receipt, ReadRejection(bytes[1..]));
+        }
+
+        if (bytes is [(byte)CommandStatus.ReplyLost, ..])
+        {
+            return new(receipt, CommandStatus.ReplyLost, error: Encoding.UTF8.GetString(bytes[1..]));
         }
 
         string text = receipt.IsReplyTooLarge
             ? $"The command was applied, but its reply exceeds {Limits.ReplyBytesMax - 1} bytes. Use a query."
             : "The command was processed earlier, and its reply is no longer cached. Use a query.";
         return new(receipt, CommandStatus.ReplyLost, error: text);
+    }
+
+    private static Rejection ReadRejection(ReadOnlySpan<byte> bytes)
+    {
+        List<string> parts = [];
+        foreach (Range part in bytes.Split(Separator))
+        {
+            parts.Add(Encoding.UTF8.GetString(bytes[part]));
+        }
+
+        return new(parts[0], [.. parts[1..]]);
     }
 }

@@ -5,9 +5,11 @@ using System.Reflection;
 using CoreEngine.Hosting.Admin;
 using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Hosting.OpenApi;
 using CoreEngine.IO;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Mvc.ApiExplorer;
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
@@ -65,6 +67,7 @@ public static partial class CoreEngineExtensions
                 new ConsistencyContext(provider.Client()?.Cluster ?? provider.GetRequiredService<Engine>().Cluster))
             .AddSingleton<ConsistencyMiddleware.CacheGuard>(static _ => new())
             .AddSingleton<IStartupFilter>(static all => all.GetRequiredService<ConsistencyMiddleware.CacheGuard>())
+            .AddSingleton<IApiDescriptionProvider>(static _ => new ResponseDescriptions())
             .Configure<OutputCacheOptions>(ConsistencyMiddleware.CacheGuard.VaryByToken)
             .AddHealthChecks()
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Typed;
 using Microsoft.AspNetCore.Http;
 using static Microsoft.AspNetCore.Http.StatusCodes;
 
@@ -14,6 +15,8 @@ public static partial class CoreEngineExtensions
     /// machine's rejection, 410 if an earlier attempt's outcome is forgotten, 422 if the request itself is wrong, or
     /// 503. An unknown outcome is 503 with an idempotency key, and 500 without. A method that returns nothing gives
     /// 204 in place of 200.</summary>
+    /// <remarks>An exception that the command declares with <see cref="RejectsAttribute{TException}"/> gives that
+    /// status. Any other that is no <see cref="CommandRejectedException"/> gives 500, without its message.</remarks>
     public static IResult ToHttpResult<TReply>(this CommandResult<TReply> result) => result.Status switch
     {
         CommandStatus.Applied when typeof(TReply) == typeof(ValueTuple) => TypedResults.NoContent(),
@@ -23,16 +26,22 @@ public static partial class CoreEngineExtensions
         CommandStatus.ReplyLost when result.Receipt is { IsReplyEvicted: true, IsReplyTooLarge: false } =>
             Problem(result.Error, Status410Gone),
         CommandStatus.ReplyLost => TypedResults.StatusCode(Status202Accepted),
-        CommandStatus.Rejected => Problem(result.Error, Status409Conflict),
+        CommandStatus.Rejected => Problem(result.Rejection!),
         CommandStatus.Refused => Problem(result.Error, StatusOf(result.Receipt.Refusal)),
         _ when result.HasKey => Problem(result.Error, Status503ServiceUnavailable),
         _ => Problem($"{result.Error} A retry could apply it twice.", Status500InternalServerError),
     };
 
     /// <summary>Returns 200 with the value, 404 if the value is null, 422 if the group cannot serve such a read, or
-    /// 503.</summary>
+    /// 503. An exception that the query declares with <see cref="RejectsAttribute{TException}"/> gives that status.
+    /// </summary>
     public static IResult ToHttpResult<TValue>(this QueryResult<TValue> result)
     {
+        if (result.Rejection is { } rejection)
+        {
+            return Problem(rejection);
+        }
+
         if (!result.IsGranted)
         {
             return Problem(result.Point.Refusal.ToString(), StatusOf(result.Point.Refusal));
@@ -83,6 +92,11 @@ public static partial class CoreEngineExtensions
     }
 
     private static ProblemResult Problem(string? detail, int status) => new(status, detail);
+
+    private static ProblemResult Problem(Rejection rejection) =>
+        rejection.Declared is { } declared ? new(declared.Status, rejection.Message, declared.ProblemType)
+        : rejection.IsExpected ? new(Status409Conflict, rejection.Message)
+        : new(Status500InternalServerError, "The command failed, and had no effect. The server's log has the cause.");
 
     private static ProblemResult NotFound() => new(Status404NotFound, "The query found nothing.");
 

@@ -10,18 +10,21 @@ namespace CoreEngine.Hosting;
 
 /// <summary>The form of every HTTP error: problem details (RFC 9457).</summary>
 /// <remarks>Unlike the framework's result, it also works in a trimmed application without AddProblemDetails.</remarks>
-internal sealed partial class ProblemResult(int status, string? detail)
+internal sealed partial class ProblemResult(int status, string? detail, string? type = null)
     : IResult, IStatusCodeHttpResult, IContentTypeHttpResult, IValueHttpResult
 {
+    internal const string MediaType = "application/problem+json";
+
     /// <summary>ASP.NET Core's default options. A trimmed application may lack the contract.</summary>
     private static readonly ProblemJson Json =
         new(new(JsonSerializerDefaults.Web) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
 
-    private readonly ProblemDetails _problem = TypedResults.Problem(detail, statusCode: status).ProblemDetails;
+    private readonly ProblemDetails _problem =
+        TypedResults.Problem(detail, statusCode: status, type: type).ProblemDetails;
 
     public int? StatusCode => status;
 
-    public string ContentType => "application/problem+json";
+    public string ContentType => MediaType;
 
     public object Value => _problem;
 

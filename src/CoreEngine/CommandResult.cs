@@ -36,11 +36,13 @@ public readonly struct CommandResult<TReply>
         Receipt = receipt;
         Status = status;
         _reply = reply;
-        _error = error;
+        _error = status == CommandStatus.Rejected ? new Rejection(error ?? "", [], []) : error;
     }
 
     internal CommandResult(in Receipt receipt, Rejection rejection)
-        : this(receipt, CommandStatus.Rejected) => _error = rejection;
+    {
+        (Receipt, Status, _reply, _error) = (receipt, CommandStatus.Rejected, default!, rejection);
+    }
 
     /// <summary>The outcome of the command.</summary>
     public CommandStatus Status { get; }
@@ -67,11 +69,16 @@ public readonly struct CommandResult<TReply>
     /// <summary>Whether the command had an idempotency key, which makes a retry safe.</summary>
     internal bool HasKey { get; init; }
 
+    /// <summary>Whether the command was rejected with this exception or a subclass of it.</summary>
+    public bool IsRejectedWith<TException>()
+        where TException : Exception => Rejection?.Is(typeof(TException)) == true;
+
     /// <summary>Returns this result if the command was applied, as reading <see cref="Reply"/> requires.</summary>
     /// <exception cref="InvalidOperationException">The status is not Applied. The message says why.</exception>
     public CommandResult<TReply> EnsureSuccess() =>
         Status == CommandStatus.Applied ? this : throw new InvalidOperationException(ToString());
 
     /// <summary>Formats the status with the reply or error.</summary>
-    public override string ToString() => Status == CommandStatus.Applied ? $"{Status}: {_reply}" : $"{Status}: {Error}";
+    public override string ToString() =>
+        Status == CommandStatus.Applied ? $"{Status}: {_reply}" : $"{Status}: {Rejection?.ToString() ?? Error}";
 }

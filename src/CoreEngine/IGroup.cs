@@ -38,7 +38,9 @@ public interface IGroup<out TMachine>
         TArguments arguments,
         Read level,
         CancellationToken cancellationToken)
-        where TArguments : struct => TypedGroup.Query(Group, method, arguments, level, cancellationToken);
+        where TArguments : struct => method.Rejections is []
+        ? TypedGroup.Query(Group, method, arguments, level, cancellationToken)
+        : method.QueryOrRejectAsync(Group, arguments, level, cancellationToken);
 
     /// <summary>Yields a query's linearizable result, and then a newer one whenever it has changed. A slow reader skips
     /// to the latest. It ends when the group closes or the host begins to stop.</summary>

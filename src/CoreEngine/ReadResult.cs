@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Guarantees;
+using CoreEngine.Typed;
 
 namespace CoreEngine;
 
@@ -86,23 +87,39 @@ public readonly record struct ReadResult
 /// <param name="Value">The query's result.</param>
 public readonly record struct QueryResult<T>(ReadResult Point, T? Value)
 {
-    /// <summary>False in a <c>default</c> instance, which no query has returned.</summary>
-    private readonly bool _isSet = true;
+    private const string Returned = "returned";
+
+    /// <summary><see cref="Returned"/>, a <see cref="Typed.Rejection"/>, or null in a <c>default</c> instance, which no
+    /// query has returned. One field keeps the result small.</summary>
+    private readonly object? _state = Returned;
     private readonly T? _value = Value;
 
-    /// <summary>Whether the query ran. <see cref="Value"/> is then its result, which is null only if the query returned
-    /// null.</summary>
+    internal QueryResult(Rejection rejection)
+        : this(new() { Guarantee = Guarantee.Bottom }, default) => _state = rejection;
+
+    /// <summary>Whether the query has returned. <see cref="Value"/> is then its result, which is null only if the query
+    /// returned null.</summary>
     [JsonIgnore]
     [MemberNotNullWhen(true, nameof(Value))]
-    public bool IsGranted => _isSet && Point.IsGranted;
+    public bool IsGranted => _state is string && Point.IsGranted;
 
     /// <summary>The query's result.</summary>
-    /// <exception cref="InvalidOperationException">The query was refused. The message says why.</exception>
+    /// <exception cref="InvalidOperationException">The query was refused or rejected. The message says why.
+    /// </exception>
     public T? Value
     {
         get => IsGranted ? _value : throw Failure();
-        init => (_value, _isSet) = (value, true);
+        init => (_value, _state) = (value, Returned);
     }
+
+    /// <summary>Null unless the query threw an exception that it declares.</summary>
+    internal Rejection? Rejection => _state as Rejection;
+
+    /// <summary>Whether the query threw this exception or a subclass of it. Only an exception that the query declares
+    /// with <see cref="RejectsAttribute{TException}"/> gives a result, and its <see cref="Point"/> has no position.
+    /// </summary>
+    public bool IsRejectedWith<TException>()
+        where TException : Exception => Rejection?.Is(typeof(TException)) == true;
 
     /// <summary>Returns this result if the query ran.</summary>
     /// <exception cref="InvalidOperationException">The call did not succeed. The message says why.</exception>
@@ -110,7 +127,10 @@ public readonly record struct QueryResult<T>(ReadResult Point, T? Value)
 
     /// <summary>Formats the value, or the refusal.</summary>
     public override string ToString() =>
-        IsGranted ? $"Granted: {_value}" : _isSet ? Point.ToString() : "No query has returned this result.";
+        IsGranted ? $"Granted: {_value}"
+        : Rejection is not null ? $"Rejected: {Rejection}"
+        : _state is null ? "No query has returned this result."
+        : Point.ToString();
 
     private InvalidOperationException Failure() => new(ToString());
 }

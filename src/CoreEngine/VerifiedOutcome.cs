@@ -2,7 +2,6 @@ using System;
 using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
-using CoreEngine.Typed;
 
 namespace CoreEngine;
 
@@ -41,16 +40,12 @@ public sealed class VerifiedOutcome
     internal static VerifiedOutcome? Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new FieldReader(bytes);
-        var status = (CommandStatus)reader.Number((ulong)CommandStatus.Refused);
-        var refusal = (RefusalCode)reader.Number(byte.MaxValue);
-        ulong repeatOf = reader.Number();
-        ReadOnlySpan<byte> reply = reader.Bytes(Limits.ReplyBytesMax);
         var outcome = new VerifiedOutcome
         {
-            Status = status,
-            Refusal = refusal,
-            RepeatOf = repeatOf,
-            Reply = (status == CommandStatus.Rejected ? ReplyCodec.TextOf(reply) : reply).ToArray(),
+            Status = (CommandStatus)reader.Number((ulong)CommandStatus.Refused),
+            Refusal = (RefusalCode)reader.Number(byte.MaxValue),
+            RepeatOf = reader.Number(),
+            Reply = reader.Bytes(Limits.ReplyBytesMax).ToArray(),
         };
         return reader.IsComplete && outcome.Status != CommandStatus.Unknown ? outcome : null;
     }

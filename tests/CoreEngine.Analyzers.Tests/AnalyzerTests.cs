@@ -44,6 +44,7 @@ public class AnalyzerTests
     [InlineData("Keys")]
     [InlineData("Unstorable")]
     [InlineData("JsonFormat")]
+    [InlineData("Rejects")]
     [InlineData("Discards")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")
     {

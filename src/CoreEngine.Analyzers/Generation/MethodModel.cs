@@ -92,6 +92,7 @@ internal sealed class MethodModel(IMethodSymbol method)
                 + $"new {type}({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
                 + $"static (machine, it, context) => {Body($"(({Code.Of(unit.Type)})machine)")})"
                 + $"{(FreesMemory(unit.Project) ? " { FreesMemory = true }" : "")}"
+                + Rejections.Write(unit, this)
                 + $"{(unit.Reads is "null" ? "" : $".Convert({unit.Reads}, {unit.Writes})")};",
         ];
     }

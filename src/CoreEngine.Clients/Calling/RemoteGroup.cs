@@ -56,7 +56,7 @@ internal sealed class RemoteGroup<TMachine>(
         }
         catch (CommandRefusedException refused)
         {
-            return new(ResultOf(new(call.Refuse(refused.Refusal, refused.Message), false), method.Result, key));
+            return new(ResultOf(new(call.Refuse(refused.Refusal, refused.Message), false), method, key));
         }
 
         // The last repeat may be late, and then wait for its turn. The key must still be known after that.
@@ -65,7 +65,7 @@ internal sealed class RemoteGroup<TMachine>(
         {
             Fit = (it, state, replica) => it.Command.Arguments = fit.Fit(json, state, replica),
         };
-        return ProposeAsync(caller.CallAsync(call, terms, cancellationToken), method.Result, key);
+        return ProposeAsync(caller.CallAsync(call, terms, cancellationToken), method, key);
     }
 
     public ValueTask<QueryResult<TResult>> InvokeQueryAsync<TArguments, TResult>(
@@ -89,11 +89,13 @@ internal sealed class RemoteGroup<TMachine>(
         return WatchAsync(call, terms, method, cancellationToken);
     }
 
-    private static async ValueTask<CommandResult<T>> ProposeAsync<T>(
-        Task<Answer> answer, ISerializer<T> results, IdempotencyKey? key) =>
-        ResultOf(await answer.ConfigureAwait(false), results, key);
+    private static async ValueTask<CommandResult<T>> ProposeAsync<TArguments, T>(
+        Task<Answer> answer, ReplicatedMethod<TArguments, T> method, IdempotencyKey? key)
+        where TArguments : struct => ResultOf(await answer.ConfigureAwait(false), method, key);
 
-    private static CommandResult<T> ResultOf<T>(in Answer answer, ISerializer<T> results, IdempotencyKey? key)
+    private static CommandResult<T> ResultOf<TArguments, T>(
+        in Answer answer, ReplicatedMethod<TArguments, T> method, IdempotencyKey? key)
+        where TArguments : struct
     {
         // An exception on the replica may have come after the proposal.
         CommandReply? reply = answer.Reply?.Command;
@@ -107,7 +109,10 @@ internal sealed class RemoteGroup<TMachine>(
                 CommandStatus.Refused,
                 error: $"{RefusalOf(answer).Code}: {answer.Cause}"),
             { Outcome: CommandReply.Types.Outcome.Applied } =>
-                ReplyCodec.ReadApplied(reply.Evidence.ToReceipt(), reply.Result.Span, results),
+                ReplyCodec.ReadApplied(reply.Evidence.ToReceipt(), reply.Result.Span, method.Result),
+            { Outcome: CommandReply.Types.Outcome.Rejected } => new(
+                reply.Evidence.ToReceipt(),
+                new Rejection(reply.Error, [.. reply.Exception?.Types_ ?? []], method.Rejections)),
             _ => new(reply.Evidence.ToReceipt(), (CommandStatus)reply.Outcome, error: reply.Error),
         };
         return result with { HasKey = key is not null };
@@ -117,8 +122,16 @@ internal sealed class RemoteGroup<TMachine>(
         answer.IsOverloaded ? new(RefusalCode.QueueFull, ClientLimits.QueuedCallsMax) : new(RefusalCode.NoReplica);
 
     private static async ValueTask<QueryResult<TResult>> QueryAsync<TArguments, TResult>(
-        Task<Answer> answer, ReplicatedMethod<TArguments, TResult> method)
-        where TArguments : struct => ResultOf(await answer.ConfigureAwait(false), method);
+        Task<Answer> call, ReplicatedMethod<TArguments, TResult> method)
+        where TArguments : struct
+    {
+        Answer answer = await call.ConfigureAwait(false);
+        return answer.Reply?.Failure is { ExceptionTypes.Count: > 0 } failure
+            && new Rejection(failure.Message, [.. failure.ExceptionTypes], method.Rejections) is
+            { Declared: not null } rejection
+            ? new(rejection)
+            : ResultOf(answer, method);
+    }
 
     private static QueryResult<TResult> ResultOf<TArguments, TResult>(
         in Answer answer, ReplicatedMethod<TArguments, TResult> method)

@@ -71,6 +71,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
             Outcome = (CommandReply.Types.Outcome)result.Status,
             Result = Bytes.Share(result.Status == CommandStatus.Applied ? result.Reply : default),
             Error = result.Error ?? "",
+            Exception = result.Rejection is { IsPlain: false } thrown ? new() { Types_ = { thrown.Types } } : null,
             Evidence = result.Receipt.ToMessage(),
         },
     };

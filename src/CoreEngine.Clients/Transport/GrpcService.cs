@@ -80,8 +80,11 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
             { Failure: null } => StatusCode.OK,
             _ => reply.Failure.ToException() is ArgumentException ? StatusCode.InvalidArgument : StatusCode.Unknown,
         };
-        return code == StatusCode.OK ? reply
-            : throw new RpcException(new(code, reply.Failure?.Message ?? reply.Declined));
+        return code == StatusCode.OK ? reply : throw new RpcException(
+            new(code, reply.Failure?.Message ?? reply.Declined),
+            reply.Failure?.ExceptionTypes is [string type, ..]
+                ? new() { { "exception-type", Uri.EscapeDataString(type) } }
+                : []);
     }
 
     private sealed class ServerStream(

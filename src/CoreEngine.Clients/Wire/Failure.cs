@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Clients.Wire;
 
@@ -9,8 +10,16 @@ internal sealed partial class Failure
 {
     private const int MessageCharsMax = 4096;
 
-    internal static Failure Of(Exception error) =>
-        new() { Type = error.GetType().Name, Message = Shorten(error.Message) };
+    internal static Failure Of(Exception error)
+    {
+        var rejection = Rejection.Of(error);
+        return new()
+        {
+            Type = error.GetType().Name,
+            Message = Shorten(rejection.Message),
+            ExceptionTypes = { rejection.Types },
+        };
+    }
 
     /// <summary>A message may quote the caller's input.</summary>
     internal static string Shorten(string text) => text[..int.Min(text.Length, MessageCharsMax)];

@@ -105,7 +105,8 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
         }
         else if (_isTyped && !reply.IsEmpty)
         {
-            Append(index, (CommandStatus)reply[0], RefusalCode.None, original, reply[1..]);
+            // A quorum signs this, so it must not change when a release renames an exception.
+            Append(index, (CommandStatus)reply[0], RefusalCode.None, original, ReplyBuffer.WithoutTypes(reply)[1..]);
         }
         else if (original != 0 || !reply.IsEmpty)
         {

@@ -7,6 +7,9 @@ namespace CoreEngine.Apply;
 /// <remarks>Grows to a batch's high-water mark and stays there. One thread at a time.</remarks>
 internal sealed class ReplyBuffer
 {
+    /// <summary>Precedes each type's name, after a rejection's text. UTF-8 never contains this byte.</summary>
+    internal const byte TypeSeparator = 0xFF;
+
     /// <summary>The offset of a reply that was discarded for its size.</summary>
     private const int TooLarge = -1;
 
@@ -21,6 +24,10 @@ internal sealed class ReplyBuffer
 
     /// <summary>Only for the reply of a typed state machine, which begins with its status.</summary>
     internal static bool IsRejection(ReadOnlySpan<byte> reply) => reply is [(byte)CommandStatus.Rejected, ..];
+
+    /// <summary>A typed reply without the names of an exception's types.</summary>
+    internal static ReadOnlySpan<byte> WithoutTypes(ReadOnlySpan<byte> reply) =>
+        IsRejection(reply) && reply.IndexOf(TypeSeparator) is >= 0 and int end ? reply[..end] : reply;
 
     internal void Clear()
     {

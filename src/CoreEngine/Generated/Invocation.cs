@@ -23,6 +23,9 @@ public abstract class Invocation
 
     internal abstract ReplyForm ReplyForm { get; }
 
+    /// <summary>Whether the exception is a rejection, or one that the method declares. Any other is a bug.</summary>
+    internal virtual bool Expects(Exception error) => error is CommandRejectedException;
+
     internal abstract void WriteCall(JsonSink sink);
 
     internal abstract void Run(object machine, in CommandContext context);

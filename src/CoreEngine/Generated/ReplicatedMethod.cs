@@ -4,6 +4,7 @@ using System.ComponentModel;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
@@ -12,7 +13,7 @@ namespace CoreEngine.Generated;
 
 /// <summary>A command or query of a replicated class, as in <c>Theatre.Methods.Hold</c>. Use it to read a change feed,
 /// to verify a proof, or to send a call elsewhere. It needs no instance of the class, and is thread-safe.</summary>
-public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMethod
+public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMethod, IDeclaredMethod
     where TArguments : struct
 {
     [ThreadStatic]
@@ -63,6 +64,12 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
 
     byte[] INamedMethod.Shape => BareArguments.Shape;
 
+    Type IDeclaredMethod.ResultType => typeof(TResult);
+
+    DeclaredRejection[] IDeclaredMethod.Rejections => Rejections;
+
+    internal DeclaredRejection[] Rejections => _replies.Rejections;
+
     /// <summary>The arguments without the method's name.</summary>
     internal CodecFormat<TArguments> BareArguments { get; }
 
@@ -74,6 +81,15 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         Func<ReadOnlySpan<byte>, Type, ReadOnlySpan<byte>> reads, Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>>? writes)
     {
         (_commands.Form, _replies.Form) = (new(reads, typeof(Invocation), writes), new(reads, typeof(TResult)));
+        return this;
+    }
+
+    /// <summary>For generated code, which passes on each <see cref="RejectsAttribute{TException}"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public ReplicatedMethod<TArguments, TResult> Rejects<TException>(int status, string problemType)
+        where TException : Exception
+    {
+        _replies.Rejections = [.. Rejections, new(typeof(TException), status, problemType)];
         return this;
     }
 
@@ -121,6 +137,22 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     /// <summary>On the state machine's thread. Later commands cannot change the copy that it returns.</summary>
     internal TResult Query(object machine, TArguments arguments) => _results.Copy(_run(machine, arguments, default), 0);
 
+    /// <summary>Runs the query, and turns a declared exception into a result.</summary>
+    internal async ValueTask<QueryResult<TResult>> QueryOrRejectAsync(
+        Group group, TArguments arguments, Read level, CancellationToken token)
+    {
+        try
+        {
+            return await TypedGroup.Query(group, this, arguments, level, token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (!(error is OperationCanceledException && token.IsCancellationRequested)
+            && Rejection.Of(error, Rejections) is { Declared: not null } rejection)
+        {
+            // The application declares which of its types are expected.
+            return new(rejection);
+        }
+    }
+
     internal byte[] BytesOf(TResult result)
     {
         var json = new ArrayBufferWriter<byte>();
@@ -151,6 +183,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         internal TArguments Arguments { get; set; }
 
         internal override ReplyForm ReplyForm => method.ReplyForm;
+
+        internal override bool Expects(Exception error) => Rejection.Of(error, method.Rejections).IsExpected;
 
         internal override void WriteCall(JsonSink sink) => method._calls.Write(sink, Arguments);
 

@@ -423,7 +423,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
                     try
                     {
                         return rejections.TryGetValue(context.Index, out CommandRejectedException? known)
-                            ? throw new CommandRejectedException(known.Message)
+                            ? throw known
                             : new(Runner.Run(scope, context, command, apply, hasSavepoints));
                     }
                     catch (CommandRejectedException rejection) when (Runner.TakeRollback())

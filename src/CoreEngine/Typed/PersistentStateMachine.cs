@@ -72,7 +72,7 @@ public abstract class PersistentStateMachine<TCommand, TReply>
             }
             catch (CommandRejectedException rejection)
             {
-                batch.Reply(entry, Conclude(context, Reject(entry.Index, rejection.Message)));
+                batch.Reply(entry, Conclude(context, Reject(entry.Index, rejection)));
             }
         }
     }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Typed;
 
@@ -14,7 +15,14 @@ internal sealed class Rejection
     private static readonly string[] Plain = [NameOf(typeof(CommandRejectedException))];
 
     /// <param name="types">Empty for a plain <see cref="CommandRejectedException"/>.</param>
-    internal Rejection(string message, string[] types) => (Message, Types) = (message, types is [] ? Plain : types);
+    /// <param name="declared">What the method expects.</param>
+    internal Rejection(string message, string[] types, DeclaredRejection[] declared)
+    {
+        (Message, Types) = (message, types is [] ? Plain : types);
+        Declared = Types.Append(NameOf(typeof(Exception)))
+            .SelectMany(name => declared.Where(it => NameOf(it.Type) == name))
+            .FirstOrDefault();
+    }
 
     internal string Message { get; }
 
@@ -24,7 +32,16 @@ internal sealed class Rejection
     /// <summary>Whether it is a <see cref="CommandRejectedException"/> and no subclass.</summary>
     internal bool IsPlain => Types[0] == Plain[0];
 
-    internal static Rejection Of(Exception error)
+    /// <summary>The method's declaration for the nearest type, or null.</summary>
+    internal DeclaredRejection? Declared { get; }
+
+    /// <summary>False for a bug in the application, whose message is not meant for its users.</summary>
+    internal bool IsExpected => Declared is not null || Is(typeof(CommandRejectedException));
+
+    /// <summary>Names the type, without which a bug's message may say little.</summary>
+    public override string ToString() => IsPlain ? Message : $"{Message} ({Types[0]})";
+
+    internal static Rejection Of(Exception error, params DeclaredRejection[] declared)
     {
         List<string> types = [NameOf(error.GetType())];
         for (Type? type = error.GetType().BaseType; type?.IsSubclassOf(typeof(Exception)) == true; type = type.BaseType)
@@ -33,7 +50,7 @@ internal sealed class Rejection
         }
 
         types.RemoveRange(1, int.Max(0, types.Count - TypesMax));
-        return new(MessageOf(error), [.. types]);
+        return new(MessageOf(error), [.. types], declared);
     }
 
     internal bool Is(Type type) => type == typeof(Exception) || Array.IndexOf(Types, NameOf(type)) >= 0;
@@ -58,3 +75,6 @@ internal sealed class Rejection
         }
     }
 }
+
+/// <summary>One <see cref="RejectsAttribute{TException}"/>.</summary>
+internal sealed record DeclaredRejection(Type Type, int Status, string ProblemType);

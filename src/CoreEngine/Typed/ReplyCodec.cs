@@ -2,7 +2,9 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Text;
+using CoreEngine.Apply;
 using CoreEngine.Model;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Typed;
 
@@ -13,9 +15,6 @@ namespace CoreEngine.Typed;
 internal static class ReplyCodec
 {
     private const int ErrorCharsMax = 4096;
-
-    /// <summary>UTF-8 never contains this byte.</summary>
-    private const byte Separator = 0xFF;
 
     internal static void WriteStatus(ArrayBufferWriter<byte> buffer, CommandStatus status)
     {
@@ -38,21 +37,17 @@ internal static class ReplyCodec
         _ = WriteError(buffer, CommandStatus.Rejected, rejection.Message);
         foreach (string type in rejection.IsPlain ? [] : rejection.Types)
         {
-            buffer.Write([Separator]);
+            buffer.Write([ReplyBuffer.TypeSeparator]);
             _ = Encoding.UTF8.GetBytes(type, buffer);
         }
 
         return buffer.WrittenSpan;
     }
 
-    /// <param name="rejection">The reply without its status.</param>
-    internal static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> rejection) =>
-        rejection.IndexOf(Separator) is >= 0 and int end ? rejection[..end] : rejection;
-
     internal static CommandResult<T> Read<T>(in Receipt receipt, ReadOnlySpan<byte> bytes, ISerializer<T> serializer) =>
         receipt.Outcome == Outcome.Committed && bytes is [(byte)CommandStatus.Applied, ..]
             ? ReadApplied(receipt, bytes[1..], serializer)
-            : ReadFailure<T>(receipt, bytes);
+            : ReadFailure(receipt, bytes, serializer);
 
     /// <param name="value">The reply without its status.</param>
     internal static CommandResult<T> ReadApplied<T>(
@@ -70,7 +65,8 @@ internal static class ReplyCodec
         }
     }
 
-    private static CommandResult<T> ReadFailure<T>(in Receipt receipt, ReadOnlySpan<byte> bytes)
+    private static CommandResult<T> ReadFailure<T>(
+        in Receipt receipt, ReadOnlySpan<byte> bytes, ISerializer<T> serializer)
     {
         if (receipt.Outcome != Outcome.Committed)
         {
@@ -79,7 +75,7 @@ internal static class ReplyCodec
 
         if (bytes is [(byte)CommandStatus.Rejected, ..])
         {
-            return new(receipt, ReadRejection(bytes[1..]));
+            return new(receipt, ReadRejection(bytes[1..], (serializer as CodecFormat<T>)?.Rejections ?? []));
         }
 
         if (bytes is [(byte)CommandStatus.ReplyLost, ..])
@@ -93,14 +89,14 @@ internal static class ReplyCodec
         return new(receipt, CommandStatus.ReplyLost, error: text);
     }
 
-    private static Rejection ReadRejection(ReadOnlySpan<byte> bytes)
+    private static Rejection ReadRejection(ReadOnlySpan<byte> bytes, DeclaredRejection[] declared)
     {
         List<string> parts = [];
-        foreach (Range part in bytes.Split(Separator))
+        foreach (Range part in bytes.Split(ReplyBuffer.TypeSeparator))
         {
             parts.Add(Encoding.UTF8.GetString(bytes[part]));
         }
 
-        return new(parts[0], [.. parts[1..]]);
+        return new(parts[0], [.. parts[1..]], declared);
     }
 }

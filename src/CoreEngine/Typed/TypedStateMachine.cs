@@ -246,6 +246,14 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         return ReplyCodec.WriteError(_reply, CommandStatus.Rejected, reason);
     }
 
+    /// <inheritdoc cref="Encode"/>
+    /// <remarks>Until the group has its secret, a member may run 0.6.0, which reads only the text.</remarks>
+    private protected ReadOnlySpan<byte> Reject(ulong index, Exception rejection)
+    {
+        ReadOnlySpan<byte> text = Reject(index, rejection.Message);
+        return Rules.Secret is null ? text : ReplyCodec.WriteFailure(_reply, rejection);
+    }
+
     /// <summary>Ends a command that has run.</summary>
     /// <inheritdoc cref="Encode"/>
     private protected ReadOnlySpan<byte> Conclude(scoped in CommandContext context, TReply reply, bool isReplyWanted)
@@ -319,7 +327,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         }
         catch (CommandRejectedException rejection)
         {
-            return Conclude(context, Reject(index, rejection.Message));
+            return Conclude(context, Reject(index, rejection));
         }
     }
 

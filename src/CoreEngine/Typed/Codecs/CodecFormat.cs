@@ -22,6 +22,9 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     /// <summary>Set before the first use.</summary>
     internal StoredForm Form { get; set; }
 
+    /// <summary>For a method's replies: the exceptions that it declares. Set before the first use.</summary>
+    internal DeclaredRejection[] Rejections { get; set; } = [];
+
     /// <summary>Set for the commands of a group, which it then reads as before strict mode.</summary>
     internal JsonUse? UseBeforeStrictMode { get; set; }
 

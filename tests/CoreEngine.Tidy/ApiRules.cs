@@ -48,7 +48,7 @@ internal static class ApiRules
     private static IEnumerable<string> NamesOf(TypeDefinition type) => type.Methods
         .Where(method => method.IsPublic && Has(method, "ExtensionAttribute"))
         .Select(method => method.Name)
-        .Append(Regex.Replace(type.Name, @"`\d+$|Attribute$", string.Empty));
+        .Append(Regex.Replace(type.Name, @"(Attribute)?(`\d+)?$", string.Empty));
 
     private static IEnumerable<TypeReference> Signatures(TypeDefinition type)
     {

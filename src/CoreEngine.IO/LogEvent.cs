@@ -38,6 +38,8 @@ internal enum LogEvent
     VoterDemoted = 2012,
     ReplayUnchecked = 2014,
     AlarmFailing = 2015,
+    MigrationFailed = 2016,
+    CommandStuck = 2017,
     FaultToleranceLost = 2020,
     ClockSkewed = 2021,
     MemberNotVoting = 2022,

@@ -30,7 +30,7 @@ internal readonly ref struct Proposal(
 /// <summary>Reads a batch of proposals without copying, from a proposal queue or a Forward message.</summary>
 /// <remarks>
 /// Layout, little endian, 8-byte aligned: <c>u32 payloadLength | u32 originReplica | u32 originBootId | u8 published |
-/// u8 kind | u8 level below quorum | u8 zero | u64 correlation | payload | padding</c>. Only the queue uses the byte
+/// u8 kind | u8 level below quorum | u8 executed | u64 correlation | payload | padding</c>. Only the queue uses the byte
 /// <c>published</c>. The kind holds <see cref="EntryFlags"/>; with a session or key flag, the payload begins with an
 /// <see cref="EntryIdentity"/>.
 /// </remarks>
@@ -51,6 +51,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
 
     private const int KindOffset = 13;
     private const int LevelOffset = 14;
+    private const int ExecutedOffset = 15;
 
     private const int LevelShift = 16;
 
@@ -106,6 +107,19 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         target[(HeaderBytes + length)..].Clear();
     }
 
+    /// <summary>Begins a proposal that is a call with its result. Only a leader passes one to its own core.</summary>
+    /// <param name="target">Exactly <see cref="SizeOf"/> bytes.</param>
+    /// <returns>The space for its payload.</returns>
+    internal static Span<byte> WriteExecuted(Span<byte> target, scoped in Proposal call, int payloadLength)
+    {
+        BinaryPrimitives.WriteUInt64LittleEndian(target[^sizeof(ulong)..], 0);
+        BinaryPrimitives.WriteUInt64LittleEndian(target, (uint)payloadLength | ((ulong)call.Origin.Replica << 32));
+        BinaryPrimitives.WriteUInt64LittleEndian(target[8..], call.Origin.BootId);
+        BinaryPrimitives.WriteUInt64LittleEndian(target[16..], call.Origin.Correlation);
+        (target[KindOffset], target[ExecutedOffset]) = ((byte)call.Kind, 1);
+        return target.Slice(HeaderBytes, payloadLength);
+    }
+
     /// <summary>Returns false at the end, or for malformed bytes, which also clear <see cref="IsValid"/>.</summary>
     internal bool TryRead(out Proposal proposal)
     {
@@ -123,10 +137,12 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
 
         int length = BinaryPrimitives.ReadInt32LittleEndian(_rest);
         var kind = (EntryFlags)_rest[KindOffset];
-        bool isLong = length >= EntryIdentity.BytesOf(kind) && length <= PayloadBytesMax;
+        bool isExecuted = AllowsResults && _rest[ExecutedOffset] == 1;
+        bool isLong = length >= EntryIdentity.BytesOf(kind)
+            && length <= PayloadBytesMax + (isExecuted ? ResultHead.OverheadBytesMax : 0);
         byte below = _rest[LevelOffset];
         if (!isLong || (kind & ~(EntryFlags.Key | EntryFlags.Packed)) != 0 || below > (byte)Durability.QuorumDurable
-            || SizeOf(length) > _rest.Length || !IsCommand(kind, _rest.Slice(HeaderBytes, length)))
+            || SizeOf(length) > _rest.Length || !(isExecuted || IsCommand(kind, _rest.Slice(HeaderBytes, length))))
         {
             IsValid = false;
             return false;
@@ -136,6 +152,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
             BinaryPrimitives.ReadUInt32LittleEndian(_rest[4..]),
             BinaryPrimitives.ReadUInt32LittleEndian(_rest[8..]),
             BinaryPrimitives.ReadUInt64LittleEndian(_rest[16..]));
+        kind |= isExecuted ? EntryFlags.Executed : EntryFlags.None;
         proposal = new Proposal(origin, kind, Durability.QuorumDurable - below, _rest.Slice(HeaderBytes, length));
         _rest = _rest[SizeOf(length)..];
         return true;
@@ -166,6 +183,9 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
 
     /// <summary>Advances past the command that <see cref="TryPeekCommand"/> returned.</summary>
     internal void Skip(int commandLength) => _rest = _rest[SizeOf(commandLength)..];
+
+    /// <summary>Set only by the leader that has computed the results, so none can arrive from a peer.</summary>
+    internal bool AllowsResults { get; init; }
 
     /// <summary>The number of unread bytes.</summary>
     internal readonly int Left => _rest.Length;

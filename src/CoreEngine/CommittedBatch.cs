@@ -145,6 +145,9 @@ public readonly ref struct CommittedEntry
     /// <summary>The command's bytes, as proposed. Valid while the batch is.</summary>
     public ReadOnlySpan<byte> Command { get; }
 
+    /// <inheritdoc cref="Entry.Result"/>
+    internal ReadOnlySpan<byte> Result => EntryCodec.ResultOf(_record);
+
     internal Protocol.EntryOrigin Origin => EntryCodec.OriginOf(_record);
 }
 

@@ -337,6 +337,15 @@ public sealed partial class Group
         }
 
         cancellationToken.ThrowIfCancellationRequested();
+        return _runtime.Sessions.Rows is Typed.Rows.RowMachine rows
+            ? Typed.Rows.RowQueries.RunAsync(this, rows, query, argument, level, cancellationToken)
+            : QueryBetweenBatches(query, argument, level, cancellationToken);
+    }
+
+    internal ValueTask<QueryResult<TResult>> QueryBetweenBatches<TMachine, TArgument, TResult>(
+        Func<TMachine, TArgument, TResult> query, TArgument argument, Read level, CancellationToken cancellationToken)
+        where TMachine : IStateMachine
+    {
         var source = QuerySource<TMachine, TArgument, TResult>.Rent(query, argument, level);
         var result = new ValueTask<QueryResult<TResult>>(source, source.Await(cancellationToken));
         _runtime.Inbox.Submit(source);

@@ -346,6 +346,11 @@ internal static class OptionsCheck
         var typed = machine as IReleasedMachine;
         Require(typed is not null || !options.Rebuild, nameof(options.Rebuild), NeedsTyped);
         Require(typed is not null || options.SkipCommands.Count == 0, nameof(options.SkipCommands), NeedsTyped);
+        Require(
+            typed?.Rows is null || (options.Keys is null && options.Protocol.TrustsPeers),
+            nameof(machine),
+            "runs its commands only at the leader, which HotStuff and proofs cannot trust. Mark the class with "
+            + "[Replicated(Deterministic = true)]");
         Require(typed?.Version is not < 0, nameof(machine), "has a negative ApplicationVersion");
     }
 

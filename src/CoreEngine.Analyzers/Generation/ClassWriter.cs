@@ -32,6 +32,9 @@ internal sealed class ClassWriter(Unit unit)
     private bool HasEngineBase => Base is "CoreEngine.Generated.ReplicatedClass" or "CoreEngine.ReplicatedDatabase"
         or "CoreEngine.Recipes.Outbox.ReplicatedOutbox";
 
+    private bool IsTransactional => Base is not ("CoreEngine.ReplicatedDatabase" or "CoreEngine.Recipes.Outbox.ReplicatedOutbox")
+        && _type.Attribute("Replicated").Argument("Deterministic").Value is not true;
+
     internal string Write()
     {
         MethodModel[] all = [.. MethodModel.In(_type)];
@@ -97,6 +100,11 @@ internal sealed class ClassWriter(Unit unit)
         List<string> members = Base is "CoreEngine.ReplicatedDatabase"
             ? []
             : [$"model.AddState(this, {_codecs.Objects.OfFields(_type, _type, isMachine: true)});"];
+        if (IsTransactional)
+        {
+            members.AddRange(["model.UseTransactions();", .. TableField.In(unit).Select(it => it.Write(_codecs))]);
+        }
+
         _ = unit.Require(unit.Writes is "null" || unit.Reads is not "null", _type, "also needs ReadsWith.");
         members.Insert(
             0,

@@ -40,6 +40,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         var library = new LibraryCode(type, unit.Project);
         StoredField[] all = [.. StoredField.Of(type, unit.Project)
             .Where(it => unit.Project.Declares(it.Field) || !(it.IsStackTrace || library.IsCache(it)))];
+        all = [.. all.Where(it => !(isMachine && TableField.IsTable(it.Field.Type)))];
         StoredField[] fields = [.. all.Where(static it => it.IsStored)];
         string codec = codecs.Declare(name, Creation(type, fields), out bool isNew);
         if (!isNew)
@@ -296,12 +297,12 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
     }
 
     /// <summary>The runtime finds a generic type's field only through a class with the same type parameters.</summary>
-    private string Accessor(IFieldSymbol field)
+    internal string Accessor(IFieldSymbol field)
     {
         INamedTypeSymbol owner = field.ContainingType.OriginalDefinition;
         string declared = owner.ToDisplayString(Declaration);
         string name = codecs.AddMember(name => Code.Block(
-            $"private static class {name}{(owner.Arity == 0 ? "" : declared.Substring(declared.IndexOf('<')))}",
+            $"internal static class {name}{(owner.Arity == 0 ? "" : declared.Substring(declared.IndexOf('<')))}",
             [
                 $"[{Code.CompilerServices}.UnsafeAccessor({Code.CompilerServices}.UnsafeAccessorKind.Field, "
                     + $"Name = {Code.Of(field.Name)})]",

@@ -83,7 +83,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
         var entry = new ReleaseEntry(
             action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
         {
-            Release = action == ReleaseAction.Announce ? Release.Read(ref reader) : null,
+            Release = action == ReleaseAction.Announce ? Release.Read(ref reader, hasRows: null) : null,
             Report = action == ReleaseAction.Report ? StateReport.Read(ref reader) : null,
             Secret = action == ReleaseAction.SetSecret ? reader.Fixed(SecretBytes).ToArray() : null,
             Alarm = action == ReleaseAction.EndSkip ? reader.Bytes(SkipLedger.AlarmBytesMax).ToArray() : null,
@@ -99,7 +99,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
         target.Varint(Replica);
         target.Varint(Basis);
         target.Varint((ulong)Value);
-        Release?.Write(target);
+        Release?.Write(target, hasRows: Release.Rows is not []);
         Report?.Write(target);
         target.Raw(Secret);
         if (Action == ReleaseAction.EndSkip)
@@ -138,6 +138,10 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
     private const uint SecretsMark = 0xCE8;
     private const uint MarkMask = 0xFFF;
 
+    /// <summary>The tables and shapes of a transactional class. Empty for any other, and below
+    /// <see cref="FeatureLevels.Secrets"/>, where a member might ignore the announcement.</summary>
+    internal byte[] Rows { get; init; } = [];
+
     internal bool IsTagged => Build >> 32 == EngineTag;
 
     /// <summary>HotStuff: the replica supports what <see cref="FeatureLevels.Secrets"/> adds.</summary>
@@ -146,21 +150,29 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
 
     internal static ulong Tag(ulong hash) => (EngineTag << 32) | (hash & uint.MaxValue);
 
-    internal static Release Read(ref FieldReader reader) => new(
+    /// <param name="hasRows">Null if the release ends the bytes, which then show it.</param>
+    internal static Release Read(ref FieldReader reader, bool? hasRows) => new(
         (uint)reader.Number(uint.MaxValue),
         (int)reader.Number(int.MaxValue),
         BinaryPrimitives.ReadUInt64LittleEndian(reader.Fixed(sizeof(ulong))),
-        reader.Bytes(ShapeBytesMax).ToArray());
+        reader.Bytes(ShapeBytesMax).ToArray())
+    {
+        Rows = hasRows ?? !reader.IsComplete ? reader.Bytes(2 * ShapeBytesMax).ToArray() : [],
+    };
 
     internal Release WithSecrets() =>
         this with { BootId = (BootId & ~MarkMask) | SecretsMark, Build = (Build & ~(ulong)MarkMask) | SecretsMark };
 
-    internal void Write(ByteBuffer target)
+    internal void Write(ByteBuffer target, bool hasRows)
     {
         target.Varint(BootId);
         target.Varint((ulong)Version);
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), Build);
         target.Bytes(Shape);
+        if (hasRows)
+        {
+            target.Bytes(Rows);
+        }
     }
 }
 

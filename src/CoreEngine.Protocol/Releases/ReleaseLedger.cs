@@ -22,6 +22,9 @@ internal sealed class ReleaseLedger
     private const ulong FormatWithSecret = 2;
     private const ulong FormatWithSkips = 3;
 
+    /// <summary>Added to any of these if members describe their rows.</summary>
+    private const ulong RowsFlag = 8;
+
     /// <summary>Beyond this count, former members are dropped, oldest announcement first.</summary>
     private const int MembersMax = Limits.ReplicasMax;
 
@@ -69,6 +72,8 @@ internal sealed class ReleaseLedger
 
     private ulong Format => Secret is null ? FormatVersion : Skips.IsEmpty ? FormatWithSecret : FormatWithSkips;
 
+    private bool HasRows => _members.Exists(static member => member.Release.Rows is not []);
+
     private bool CanOmitReplies => IsStrict && RepliesKeptAfter < ChangedAt;
 
     private bool CanSort => IsStrict && !IsSorted;
@@ -83,6 +88,8 @@ internal sealed class ReleaseLedger
 
         var reader = new FieldReader(section);
         ulong format = reader.Number();
+        bool hasRows = (format & RowsFlag) != 0;
+        format &= ~RowsFlag;
         var ledger = new ReleaseLedger
         {
             IsStrict = true,
@@ -101,7 +108,7 @@ internal sealed class ReleaseLedger
         {
             ledger._members.Add(new(
                 (uint)reader.Number(uint.MaxValue),
-                Release.Read(ref reader),
+                Release.Read(ref reader, hasRows),
                 reader.Number(),
                 reader.Number(),
                 reader.Flag() ? StateReport.Read(ref reader) : null));
@@ -209,8 +216,8 @@ internal sealed class ReleaseLedger
         var target = new ByteBuffer();
         ReadOnlySpan<ulong> fields =
         [
-            Format, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt,
-            RepliesKeptAfter,
+            Format | (HasRows ? RowsFlag : 0), IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version, RaisedAt,
+            ComparedAt, ChangedAt, RepliesKeptAfter,
         ];
         foreach (ulong field in fields)
         {
@@ -228,7 +235,7 @@ internal sealed class ReleaseLedger
         foreach (LedgerMember member in _members)
         {
             target.Varint(member.Replica);
-            member.Release.Write(target);
+            member.Release.Write(target, HasRows);
             target.Varint(member.Index);
             target.Varint(member.ChangedAt);
             target.Varint(member.Report is null ? 0 : 1UL);

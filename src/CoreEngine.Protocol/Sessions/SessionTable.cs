@@ -14,6 +14,9 @@ namespace CoreEngine.Protocol.Sessions;
 internal readonly record struct SessionEntry(
     ulong Index, ulong Term, ulong Stamp, EntryIdentity Identity, uint Checksum, uint Signer = 0, ulong Fingerprint = 0)
 {
+    /// <summary>The leader took it for a repeat, so it must not count as new.</summary>
+    internal bool IsUnexecuted { get; init; }
+
     /// <summary>A faulty member could match a CRC, and its command would pass for a retry of another one.</summary>
     internal SessionEntry SignedBy(uint signer, ReadOnlySpan<byte> command)
     {
@@ -92,6 +95,13 @@ internal sealed class SessionTable
             _ => TakeKey(entry),
         };
     }
+
+    /// <summary>Whether a command would be new and find room, if so many others come before it.</summary>
+    internal bool WouldTake(in EntryIdentity identity, int before) => identity.Kind == EntryFlags.Key
+        ? !Keys.TryFind(identity.First, identity.Second, out _)
+            && Keys.Count + before < KeyCapacity.Of(int.Max(Keys.Scale, identity.KeyScale))
+        : _sessions.TryGetValue(identity.Session, out ClientSession? session)
+            && !session.IsForgotten(identity.Sequence) && session.At(identity.Sequence).Sequence != identity.Sequence;
 
     /// <summary>Caches the state machine's reply to a fresh entry.</summary>
     internal void RecordReply(in SessionEntry entry, ReadOnlySpan<byte> reply)
@@ -254,6 +264,11 @@ internal sealed class SessionTable
             return Verdict(known, entry, session) with { Index = taken.Index, Term = taken.Term };
         }
 
+        if (entry.IsUnexecuted)
+        {
+            return Verdict(SessionVerdict.Superseded, entry, session);
+        }
+
         Replace(session, new TakenSequence(
             sequence, entry.Index, entry.Term, entry.Checksum, 0, ReplyRing.NotKept, 0, entry.Fingerprint));
         return Verdict(SessionVerdict.Fresh, entry, session);
@@ -291,6 +306,11 @@ internal sealed class SessionTable
         {
             SweptAt = Keys.Scale == 0 ? SweptAt : second;
             Keys.Sweep(entry.Index, nowMs);
+        }
+
+        if (entry.IsUnexecuted && Keys.Free > 0)
+        {
+            return fresh with { Verdict = SessionVerdict.Superseded };
         }
 
         bool added = Keys.TryAdd(new TakenKey(

@@ -32,6 +32,9 @@ internal enum SessionVerdict : byte
 
     /// <summary>The session is pinned to another replica than the one that signed the entry.</summary>
     Pinned,
+
+    /// <summary>The leader has not run the command on the state that it meets. It takes no key or sequence.</summary>
+    Superseded,
 }
 
 /// <summary>An entry's verdict and the details for its reply.</summary>

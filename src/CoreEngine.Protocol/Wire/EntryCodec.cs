@@ -40,6 +40,9 @@ internal enum EntryFlags : ushort
     /// </summary>
     Packed = 128,
 
+    /// <summary>The leader has dealt with the command, and a result follows it. See <see cref="ResultHead"/>.</summary>
+    Executed = 256,
+
     /// <summary>Both bits together: the entry carries an idempotency key.</summary>
     Key = Session | SessionControl,
 }
@@ -57,6 +60,9 @@ internal readonly ref struct Entry(
     public readonly EntryIdentity Identity = identity;
     public readonly ReadOnlySpan<byte> Payload = payload;
 
+    /// <summary>Empty unless the entry is <see cref="EntryFlags.Executed"/>.</summary>
+    public ReadOnlySpan<byte> Result { get; init; }
+
     /// <summary>The CRC-32C of the uncompressed command.</summary>
     public uint Checksum => (Flags & EntryFlags.Packed) != 0 && PackedHead.TryRead(Payload, out PackedHead head)
         ? head.Checksum
@@ -65,7 +71,7 @@ internal readonly ref struct Entry(
 
 /// <summary>
 /// The body of an entry's record, little endian: <c>u64 timestamp | [u32 replica | u32 bootId | u64 correlation] |
-/// [identity] | payload</c>.
+/// [identity] | payload | [result | u32 resultLength]</c>.
 /// </summary>
 internal static class EntryCodec
 {
@@ -145,8 +151,19 @@ internal static class EntryCodec
 
         int identityBytes = EntryIdentity.BytesOf(flags);
         flags |= header.Codec == PackedHead.Codec ? EntryFlags.Packed : EntryFlags.None;
-        entry = new Entry(stamp, flags, origin, EntryIdentity.Read(flags, body), body[identityBytes..]);
-        return header.Codec == 0 || PackedHead.TryRead(entry.Payload, out _);
+        ReadOnlySpan<byte> payload = body[identityBytes..];
+        ReadOnlySpan<byte> result = (flags & EntryFlags.Executed) == 0 ? default : TakeResult(ref payload);
+        entry = new Entry(stamp, flags, origin, EntryIdentity.Read(flags, body), payload) { Result = result };
+        return (header.Codec == 0 || PackedHead.TryRead(payload, out _))
+            && result.IsEmpty == ((flags & EntryFlags.Executed) == 0);
+    }
+
+    /// <summary>The result in a valid entry record; empty if it has none.</summary>
+    internal static ReadOnlySpan<byte> ResultOf(ReadOnlySpan<byte> record)
+    {
+        RecordHeader header = RecordHeader.Read(record);
+        ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);
+        return ((EntryFlags)header.Flags & EntryFlags.Executed) == 0 ? default : TakeResult(ref body);
     }
 
     /// <summary>Gets the command from the first record, which must be valid, if it has no flags or codec.</summary>
@@ -181,6 +198,20 @@ internal static class EntryCodec
 
     /// <summary>The minimum body length for the header's flags.</summary>
     internal static int BodyMin(in RecordHeader header) => BodyLength((EntryFlags)header.Flags, 0);
+
+    /// <returns>Empty if the bytes end in no result.</returns>
+    private static ReadOnlySpan<byte> TakeResult(scoped ref ReadOnlySpan<byte> bytes)
+    {
+        int end = bytes.Length - sizeof(int);
+        if (end < 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]) is var length && length > end)
+        {
+            return default;
+        }
+
+        ReadOnlySpan<byte> result = bytes[(end - (int)length)..end];
+        bytes = bytes[..(end - (int)length)];
+        return result;
+    }
 
     private static EntryOrigin ReadOrigin(ReadOnlySpan<byte> source) => new(
         BinaryPrimitives.ReadUInt32LittleEndian(source),

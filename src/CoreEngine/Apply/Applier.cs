@@ -32,7 +32,8 @@ internal sealed class Applier(
 
     private readonly BatchProgress _progress = new();
     private readonly StallClock _stall = new(group);
-    private readonly IOffloadingMachine? _offloading = group.Machine as IOffloadingMachine;
+    private readonly IOffloadingMachine? _offloading =
+        (group.Machine as ITypedMachine)?.Rows ?? group.Machine as IOffloadingMachine;
     private QueryBatch? _queries;
     private ApplyMemory? _memory;
     private int _copyLength;
@@ -70,7 +71,7 @@ internal sealed class Applier(
     internal BatchStages Stages { get; set; } = new([]);
 
     /// <summary>Deduplicates commands before the state machine sees them.</summary>
-    internal SessionStage Sessions { get; } = new();
+    internal SessionStage Sessions { get; } = new() { Rows = (group.Machine as ITypedMachine)?.Rows };
 
     /// <summary>For the change feed. Null unless the state machine is typed, because no other can reject.</summary>
     internal IndexRuns? Rejected { get; } = group.Machine is ITypedMachine ? new() : null;
@@ -235,7 +236,7 @@ internal sealed class Applier(
     {
         try
         {
-            _isInline = Store is null && group.Machine.InlineSafe;
+            _isInline = Store is null && (Sessions.Rows is not null || group.Machine.InlineSafe);
             return true;
         }
         catch (Exception error)

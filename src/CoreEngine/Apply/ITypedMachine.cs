@@ -6,6 +6,9 @@ internal interface ITypedMachine
     /// <summary>Set only while no thread is inside the state machine.</summary>
     ApplyRules Rules { get; set; }
 
+    /// <summary>Any thread. Null unless the commands run only at the leader.</summary>
+    IRowState? Rows { get; }
+
     /// <summary>Any thread: the bytes of all commands that this instance has decoded, after decompression.</summary>
     long CommandBytes { get; }
 

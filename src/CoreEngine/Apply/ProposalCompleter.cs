@@ -189,11 +189,20 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             bool read = EntryCodec.TryRead(header, records[..size], out Entry entry);
             Invariant.Holds(read);
             records = records[size..];
-            if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.BootId == group.BootId
-                && proposals.Slots.Find(entry.Origin.Correlation) is { Stage: ProposalStage.Forwarded } source)
+            if (entry.Origin.Replica != group.Shard.Replica || entry.Origin.BootId != group.BootId
+                || proposals.Slots.Find(entry.Origin.Correlation) is not { Stage: ProposalStage.Forwarded } source)
             {
-                CompleteCommitted(source, header.Index, header.Term, entry.Stamp);
+                continue;
             }
+
+            if (sessions.Rows is not null && sessions.TryFind(header.Index, out SessionResult result)
+                && result.Decision.Verdict == Protocol.Sessions.SessionVerdict.Superseded)
+            {
+                proposals.TakeBack(source, entry, new(RefusalCode.Superseded, header.Index, header.Term));
+                continue;
+            }
+
+            CompleteCommitted(source, header.Index, header.Term, entry.Stamp);
         }
     }
 

@@ -26,6 +26,9 @@ internal sealed class SessionStage
     private int _count;
     private int _runStart;
 
+    /// <summary>The position of <see cref="Rows"/> after the entries that have been classified.</summary>
+    private ulong _position;
+
     /// <summary>The position of the result that was looked up last.</summary>
     private int _found = -1;
 
@@ -59,6 +62,12 @@ internal sealed class SessionStage
 
     /// <summary>Set once, if the state machine is typed.</summary>
     internal RewrittenCommands? Rewritten { get; set; }
+
+    /// <summary>Set once, if commands run only at the leader.</summary>
+    internal IRowState? Rows { get; init; }
+
+    /// <summary>The last batch had a transaction that did not apply.</summary>
+    internal bool HasSuperseded { get; private set; }
 
     /// <summary>The commands that were hidden from the state machine. Unlike the rest, it belongs to the shard's
     /// thread.</summary>
@@ -97,7 +106,7 @@ internal sealed class SessionStage
         int plain)
     {
         BeginBatch(progress);
-        if (plain > 0)
+        if (plain > 0 && Rows is null)
         {
             var all = new ReplyWriter(replies, wanted);
             machine.Apply(new CommittedBatch(records, RecordHeader.IndexOf(records), plain, progress), ref all);
@@ -116,8 +125,7 @@ internal sealed class SessionStage
 
     internal void BeginBatch(BatchProgress progress)
     {
-        _count = 0;
-        _found = -1;
+        (_count, _found, HasSuperseded) = (0, -1, false);
         _kept?.Clear();
         progress.Stage = this;
     }
@@ -126,13 +134,16 @@ internal sealed class SessionStage
     internal CommittedBatch BeginRun(
         ReadOnlySpan<byte> records, BatchProgress progress, out int length, out bool needsReplies)
     {
-        _runStart = _count;
+        (_runStart, _position) = (_count, Rows?.Position ?? 0);
         length = Classify(records, out int entries, out needsReplies);
         progress.Restored.Clear();
         return new CommittedBatch(records[..length], RecordHeader.IndexOf(records), entries, progress);
     }
 
     internal void EndRun(ReplyBuffer replies) => StoreReplies(_runStart, replies);
+
+    /// <inheritdoc cref="SessionTable.WouldTake"/>
+    internal bool WouldTake(in EntryIdentity identity, int before) => (_table ?? Empty).WouldTake(identity, before);
 
     /// <summary>Whether the state machine must not see an entry, such as a session control or a duplicate.</summary>
     internal bool Hides(EntryFlags flags, ulong index)
@@ -196,10 +207,7 @@ internal sealed class SessionStage
                 preloaded = length + Preload(records[length..]);
             }
 
-            if (kind != EntryFlags.None)
-            {
-                needsReplies |= Classify(header, records.Slice(length, size)) == SessionVerdict.Fresh;
-            }
+            needsReplies |= Classify(header, records.Slice(length, size)) && kind != EntryFlags.None;
 
             entries++;
             length += size;
@@ -234,7 +242,25 @@ internal sealed class SessionStage
             ? head.Length
             : 0;
 
-    private SessionVerdict Classify(in RecordHeader header, ReadOnlySpan<byte> record)
+    /// <summary>A transaction is checked against the state before it can take its key.</summary>
+    /// <returns>Whether the entry is a new command.</returns>
+    private bool Classify(in RecordHeader header, ReadOnlySpan<byte> record)
+    {
+        EntryFlags kind = (EntryFlags)header.Flags & (EntryFlags.Key | EntryFlags.OwnMask);
+        if (Rows is null || kind is not (EntryFlags.None or EntryFlags.Session or EntryFlags.Key))
+        {
+            return (kind & EntryFlags.Key) != 0 && Take(header, record, default, follows: true) == SessionVerdict.Fresh;
+        }
+
+        var head = ResultHead.Read(EntryCodec.ResultOf(record), out _);
+        bool follows = head.Follows(_position);
+        bool isNew = (follows && kind == EntryFlags.None) || Take(header, record, head, follows) == SessionVerdict.Fresh;
+        _position += isNew && head.IsTransaction ? 1UL : 0;
+        HasSuperseded |= !isNew && head.IsTransaction;
+        return isNew;
+    }
+
+    private SessionVerdict Take(in RecordHeader header, ReadOnlySpan<byte> record, ResultHead head, bool follows)
     {
         bool read = EntryCodec.TryRead(header, record, out Entry entry);
         Invariant.Holds(read);
@@ -242,9 +268,14 @@ internal sealed class SessionStage
         // One signer may fill only half of the table, so the default is twice that of Raft.
         int scale = SignedKeyScale ?? (IsStrict ? KeyCapacity.DefaultScale + 1 : 0);
         EntryIdentity identity = HasSignedEntries ? entry.Identity.WithKeyScale(scale, IsStrict) : entry.Identity;
-        var seen = new SessionEntry(header.Index, header.Term, entry.Stamp, identity, entry.Checksum);
+        var seen = new SessionEntry(header.Index, header.Term, entry.Stamp, identity, entry.Checksum)
+        {
+            IsUnexecuted = head.Kind == ResultKind.Unexecuted,
+        };
         seen = HasSignedEntries ? seen.SignedBy(entry.Origin.Replica, entry.Payload) : seen;
-        SessionDecision decision = Table.Take(seen, StartsKeyClock);
+        SessionDecision decision = follows
+            ? Table.Take(seen, StartsKeyClock)
+            : new(SessionVerdict.Superseded, header.Index, header.Term, 0, 0, 0);
         if (decision.Verdict == SessionVerdict.Differs && Rewritten?.OriginalOf(seen, entry.Checksum) is { } original)
         {
             decision = Table.Take(original);

@@ -130,10 +130,11 @@ internal sealed class FeedBatch
         int length = kind != EntryFlags.None && header.Index <= _suppressed.KnownAfter ? FeedSlot.Unknown
             : (entry.Flags & EntryFlags.Packed) != 0 ? FeedSlot.Compressed
             : entry.Payload.Length;
-        int start = offset + RecordHeader.Bytes + header.BodyLength - entry.Payload.Length;
+        int start = offset + RecordHeader.Bytes + EntryCodec.BodyMin(header) + entry.Identity.Bytes;
         slot = new FeedSlot(offset, start, length, StatusOf(offset));
         return (entry.Flags & EntryFlags.OwnMask) == 0
             && kind != EntryFlags.SessionControl
+            && (entry.Result.IsEmpty || !entry.Payload.IsEmpty)
             && !_suppressed.Contains(header.Index);
     }
 

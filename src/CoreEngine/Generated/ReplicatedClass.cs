@@ -21,6 +21,7 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
 {
     private readonly Func<Invocation, CommandContext, Invocation> _apply;
     private readonly StateSnapshots<object> _snapshots;
+    private readonly ReplicatedModel _model;
 
     /// <summary>Creates the state machine.</summary>
     protected ReplicatedClass()
@@ -36,25 +37,32 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
         _snapshots = new(model.States) { Warn = LogWarning };
         model.Attach(this, static command => command);
         DescribeMembers(model);
+        (_model, RowState) = (model, model.Schema is { } schema ? new(this, schema) : null);
     }
 
     /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.InlineSafe"/>
     public virtual bool InlineSafe => false;
 
-    ulong IStateMachine.StateDigest => RejectionDigest;
+    ulong IStateMachine.StateDigest => RowState is { Position: > 0 } rows ? rows.Position : RejectionDigest;
 
     /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.StateMigrations"/>
     protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
 
-    private protected override bool HasRestoredOwnLayout => _snapshots.HasReadOwnLayout;
+    private protected override bool HasRestoredOwnLayout => RowState is { HasBegun: true } || _snapshots.HasReadOwnLayout;
 
     void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies) => ApplyAll(batch, ref replies, _apply);
 
-    ISnapshot IStateMachine.Capture() => _snapshots.Capture(this, RejectionDigest, Rules, StateMigrations.Count);
+    ISnapshot IStateMachine.Capture() =>
+        RowState?.CaptureSnapshot() ?? _snapshots.Capture(this, RejectionDigest, Rules, StateMigrations.Count);
 
-    async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
-        (_, RejectionDigest) =
-            await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
+    async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
+    {
+        if (RowState is null || !await RowState.TryRestoreAsync(reader, cancellationToken).ConfigureAwait(false))
+        {
+            (_, RejectionDigest) =
+                await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.MigrateEach"/>
     protected static Func<JsonNode?, JsonNode?> MigrateEach(string path, Func<JsonNode?, JsonNode?> migrate) =>
@@ -69,5 +77,17 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
 
     private protected override FieldSummary? HashFields() => _snapshots.HashFields(StateMigrations.Count);
 
-    private protected override void RecordInitialState() => _snapshots.Prepare();
+    private protected override void RecordInitialState()
+    {
+        _snapshots.Prepare();
+        _model.Seal(StateMigrations);
+    }
+
+    private protected override bool Expects(Invocation command, Exception error) => command.Expects(error);
+
+    private protected override Invocation Execute(Invocation command, in CommandContext context)
+    {
+        command.Run(this, context);
+        return command;
+    }
 }

@@ -2,11 +2,13 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.ComponentModel;
+using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Generated;
 
@@ -23,6 +25,7 @@ public sealed partial class ReplicatedModel : IAlarms
     private bool _restoresCopies;
     private bool? _undoesAssignments;
     private Lazy<IStateJson>? _state;
+    private Func<IFieldRow>? _fields;
     private Target? _target;
     private string[]? _suspended;
 
@@ -43,6 +46,9 @@ public sealed partial class ReplicatedModel : IAlarms
     public ISerializer<Invocation> Replies { get; } = new ReplyFormat();
 
     string[]? IAlarms.Suspended { get => _suspended; set => _suspended = value; }
+
+    /// <summary>Null for a class whose commands run on every replica.</summary>
+    internal RowSchema? Schema { get; private set; }
 
     internal List<Alarm> Alarms { get; } = [];
 
@@ -92,12 +98,21 @@ public sealed partial class ReplicatedModel : IAlarms
             Form = new(_calls.Form.Reads, typeof(TMachine)),
             RestoresCopies = _restoresCopies,
         });
+        _fields = () => new FieldRow<TMachine>((FieldState<TMachine>)_state.Value, codec);
         FormerState = _undoesAssignments == false ? null : new FormerState<TMachine>(machine, codec)
         {
             IsDeclared = _undoesAssignments == true,
             HasMoved = _calls.UseBeforeStrictMode == JsonUse.OldCommand || codec.Fields is [{ Name: "" }],
         };
     }
+
+    /// <summary>Declares that commands run at the leader, as transactions. It precedes the tables.</summary>
+    public void UseTransactions() => Schema = new();
+
+    /// <summary>Declares a table under its stored name.</summary>
+    public void AddTable<TKey, TRow>(
+        string name, Table<TKey, TRow> table, ISerializer<TKey> keys, ISerializer<TRow> rows)
+        where TKey : notnull => table.Bind(Schema!, name, (Codec<TKey>)keys, (Codec<TRow>)rows);
 
     /// <summary>Declares a command or a query.</summary>
     public void AddMethod<TArguments, TResult>(ReplicatedMethod<TArguments, TResult> method)
@@ -156,6 +171,9 @@ public sealed partial class ReplicatedModel : IAlarms
 
         return null;
     }
+
+    /// <inheritdoc cref="RowSchema.Seal"/>
+    internal void Seal(IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations) => Schema?.Seal(_fields!(), migrations);
 
     /// <returns>Null unless the group runs a replicated class.</returns>
     internal static ReplicatedModel? Of(Group group) => Of(group.Runtime.Machine);

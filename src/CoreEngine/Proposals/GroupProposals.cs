@@ -111,6 +111,15 @@ internal sealed class GroupProposals
     /// <summary>Retries a proposal that the leader has returned, or refuses it if it is late or was passed.</summary>
     internal void TakeBack(ProposalSource source, in Proposal proposal, Refusal refusal)
     {
+        var identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
+        var call = new Entry(0, proposal.Kind, proposal.Origin, identity, proposal.Payload[identity.Bytes..]);
+        TakeBack(source, call, refusal, proposal.Level);
+    }
+
+    /// <summary>The same for one whose entry has had no effect.</summary>
+    internal void TakeBack(
+        ProposalSource source, in Entry call, Refusal refusal, Durability level = Durability.QuorumDurable)
+    {
         Invariant.Holds(source.Stage == ProposalStage.Forwarded);
         if (!Order!.End(source, mayTakeEffect: false) || Shard.Now >= source.Details.Deadline)
         {
@@ -120,10 +129,8 @@ internal sealed class GroupProposals
 
         Untrack(source);
         source.Retry?.Attempts -= 1;
-        var identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
-        bool isPacked = (proposal.Kind & EntryFlags.Packed) != 0;
-        ReadOnlySpan<byte> command = proposal.Payload[identity.Bytes..];
-        Order.Add(source, Pack(source, identity, command, proposal.Level, isPacked), refusal);
+        bool isPacked = (call.Flags & EntryFlags.Packed) != 0;
+        Order.Add(source, Pack(source, call.Identity, call.Payload, level, isPacked), refusal);
     }
 
     /// <summary>Writes a retry in the queue's layout.</summary>

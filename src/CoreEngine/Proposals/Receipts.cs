@@ -59,6 +59,7 @@ internal static class Receipts
             SessionVerdict.Full => new Refusal(
                 RefusalCode.SessionsFull,
                 (ulong)(identity.Kind == EntryFlags.Key ? KeyCapacity.Of(keyScale) : Limits.SessionsMax)),
+            SessionVerdict.Superseded => new Refusal(RefusalCode.Superseded, decision.Index, decision.Term),
             SessionVerdict.Pinned => new Refusal(RefusalCode.SessionPinned, identity.Session),
             SessionVerdict.Voided => new Refusal(RefusalCode.SequenceSettled, identity.Sequence),
             SessionVerdict.Differs => new Refusal(RefusalCode.RepeatDiffers, decision.Index),

@@ -69,15 +69,30 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
 
         // The transfer may fail and leave that replica leading this term, so retry it after a pause.
         _backoff = (header.From, group.Core.Status.Term, loop.Shard.Now + (loop.Shard.Options.Heartbeat.Ticks * 100));
-        var reader = new ProposalReader(body[HeaderBytes..]);
+        return TakeBack(header.Sequence, body[HeaderBytes..], refusal);
+    }
+
+    /// <summary>Retries proposals of a frame if another leader might accept them, and otherwise refuses them.</summary>
+    internal ReceiveResult TakeBack(ulong frame, ReadOnlySpan<byte> proposals, Refusal refusal)
+    {
+        var reader = new ProposalReader(proposals);
         bool any = false;
         while (reader.TryRead(out Proposal proposal))
         {
             ProposalSource? source = group.Slots.Find(proposal.Origin.Correlation);
-            if (source is { Stage: ProposalStage.Forwarded } && source.Details.ForwardedIn == header.Sequence)
+            if (source is not { Stage: ProposalStage.Forwarded } || source.Details.ForwardedIn != frame)
             {
-                any = true;
+                continue;
+            }
+
+            any = true;
+            if (MayPass(refusal.Code))
+            {
                 group.Proposals.TakeBack(source, proposal, refusal);
+            }
+            else
+            {
+                group.Proposals.Decide(source, Receipts.Refused(refusal), default);
             }
         }
 

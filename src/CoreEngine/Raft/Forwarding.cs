@@ -41,6 +41,28 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     internal ForwardReturns Returns { get; } = new(loop, group);
 
+    /// <summary>Null unless commands run only at the leader.</summary>
+    internal Executions? Executions { get; set; }
+
+    /// <summary>Whether the leader must run a batch's commands before it can append them.</summary>
+    internal bool MustExecute(ReadOnlySpan<byte> batch) => Executions is { IsOn: true } && !IsAboutReleases(batch);
+
+    /// <summary>Passes the leader's own batch to its <see cref="Executions"/>. Returns the bytes taken.</summary>
+    internal int Execute(Span<byte> batch, out Refusal refusal)
+    {
+        refusal = Executions!.Admit(batch.Length);
+        if (refusal.Code != RefusalCode.None)
+        {
+            return 0;
+        }
+
+        Rewrite(batch);
+        (_leader, ulong term, long deadline) = (loop.Shard.Replica, core.Status.Term, group.Proposals.HeadDeadline);
+        Executions.Add(HeaderTo(_leader, term, flags: 0), batch, deadline);
+        Count(_leader, Track(batch, term, deadline));
+        return batch.Length;
+    }
+
     /// <summary>Sends a batch to the leader. Returns the bytes sent; 0 if it cannot be forwarded now.</summary>
     internal int Send(Span<byte> batch, uint leader)
     {
@@ -58,20 +80,22 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return 0;
         }
 
-        var reader = new ProposalReader(batch);
-        while (reader.TryRead(out Proposal proposal))
-        {
-            if (group.Proposals.Dequeue(proposal) is { } source)
-            {
-                loop.Proposals.Leave(source, ProposalStage.Forwarded, deadline);
-                source.Details.ForwardedIn = _framesSent;
-                source.Details.ForwardedTerm = term;
-                group.Proposals.Forwarded++;
-            }
-        }
-
+        _ = Track(batch, term, deadline);
         group.Proposals.Order?.FrameSent(leader);
         return batch.Length;
+    }
+
+    /// <summary>Refuses or returns proposals of a frame that were not appended. Their origin may be this replica.
+    /// </summary>
+    internal void Refuse(in FrameHeader header, ReadOnlySpan<byte> proposals, Refusal refusal)
+    {
+        if (header.From == loop.Shard.Replica)
+        {
+            _ = Returns.TakeBack(header.Sequence, proposals, refusal);
+            return;
+        }
+
+        Refuse(header, proposals, new ProposeResult(0, 0, 0, refusal));
     }
 
     /// <summary>Finds out which frames a broken link to the leader has lost. Precedes any frame on the new link.
@@ -127,11 +151,18 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         Refusal refusal = Screen(header.Term, deadline, body);
+        if (refusal.Code == RefusalCode.None && MustExecute(body)
+            && (refusal = Executions!.Admit(body.Length)).Code == RefusalCode.None)
+        {
+            Executions.Add(header, body, deadline);
+            Count(header.From, count);
+            return;
+        }
+
         ProposeResult result = refusal.Code == RefusalCode.None
             ? core.Propose(new ProposalReader(body), group.Outputs)
             : new ProposeResult(0, 0, 0, refusal);
-        loop.Shard.Counters.Proposals += result.Accepted;
-        RaftDriver.Of(group).Layout?.CountProposals(header.From, result.Accepted);
+        Count(header.From, result.Accepted);
         AcknowledgeEarly(body, result);
         if (result.Accepted < count)
         {
@@ -142,6 +173,34 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     private static bool IsAboutReleases(ReadOnlySpan<byte> batch) =>
         new ProposalReader(batch).TryRead(out Proposal first)
         && EntryIdentity.Read(first.Kind, first.Payload) == ReleaseEntry.Identity;
+
+    /// <returns>The number of proposals in the last frame.</returns>
+    private int Track(ReadOnlySpan<byte> batch, ulong term, long deadline)
+    {
+        int count = 0;
+        for (var reader = new ProposalReader(batch); reader.TryRead(out Proposal proposal); count++)
+        {
+            if (group.Proposals.Dequeue(proposal) is { } source)
+            {
+                loop.Proposals.Leave(source, ProposalStage.Forwarded, deadline);
+                source.Details.ForwardedIn = _framesSent;
+                source.Details.ForwardedTerm = term;
+                group.Proposals.Forwarded++;
+            }
+        }
+
+        return count;
+    }
+
+    private void Count(uint origin, int proposals)
+    {
+        loop.Shard.Counters.Proposals += proposals;
+        RaftDriver.Of(group).Layout?.CountProposals(origin, proposals);
+    }
+
+    private FrameHeader HeaderTo(uint leader, ulong term, ushort flags) => new(
+        (byte)MessageType.Forward, flags, group.Id, loop.Shard.Replica, leader, term, ++_framesSent,
+        group.Context.BootId);
 
     /// <summary>Why the core must not get a frame. A replica that does not lead leaves the refusal to it.</summary>
     private Refusal Screen(ulong term, long deadline, ReadOnlySpan<byte> batch)
@@ -173,9 +232,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     {
         Span<byte> head = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(head, deadline ?? 0);
-        var header = new FrameHeader(
-            (byte)MessageType.Forward, deadline is null ? default : DeadlineFlag, group.Id, loop.Shard.Replica, leader,
-            term, ++_framesSent, group.Context.BootId);
+        FrameHeader header = HeaderTo(leader, term, deadline is null ? default : DeadlineFlag);
         bool isSent = loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, deadline is null ? [] : head, batch);
         loop.Shard.FlushNeeded |= isSent;
         _leader = isSent ? leader : _leader;

@@ -13,6 +13,7 @@ using CoreEngine.Recovery;
 using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 using CoreEngine.Threading;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Raft;
 
@@ -26,6 +27,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     private readonly NodeLiveness _nodes = loop.Service<NodeLiveness>();
     private readonly StateDigests _digests = new(loop.Shard, group);
     private readonly SnapshotTransfers _snapshots = new(loop.Shard, group, core);
+    private readonly RowMachine? _rows = group.Sessions.Rows as RowMachine;
 
     // Created on first use, to keep idle groups small.
     private EarlyAcknowledger? _early;
@@ -48,7 +50,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     // Even a quiescent follower must notice that its forwarded proposals do not commit.
     public long Deadline => long.Min(
         long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Shard.Now) ?? long.MaxValue),
-        group.Proposals.Forwarded > 0 ? ForwardDeadline : long.MaxValue);
+        long.Min(
+            group.Proposals.Forwarded > 0 ? ForwardDeadline : long.MaxValue, Executions?.Deadline ?? long.MaxValue));
 
     public bool AwaitsCommit =>
         group.IsLeader ? group.Frontiers.Committed < group.Suffix.LastIndex : group.Proposals.Forwarded > 0;
@@ -73,6 +76,10 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     /// <summary>Null unless a setting needs it.</summary>
     internal GroupLayout? Layout { get; set; }
+
+    /// <summary>Null unless commands run only at the leader.</summary>
+    internal Executions? Executions => _rows is null ? null
+        : Submitter.Forwarding.Executions ??= new(loop.Shard, group, core, _rows, Submitter.Forwarding);
 
     internal bool HasMissedNodeChanges => _nodesVersion != _nodes.Version && !group.Options.IsLocal;
 
@@ -189,7 +196,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         TakeNodeChanges();
         _ = group.Configuration.Epoch == 0 && FollowRoster(isRequested: false);
         _memberChanges?.Advance();
-        bool any = Sessions?.Expire() == true;
+        bool any = (Sessions?.Expire() == true) | (Executions?.Step() == true);
         _early?.Release();
         ReportIfOverdue();
         return any;
@@ -198,6 +205,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public bool ServeRequests() => HasWork && Transfers.Submit(core, group.Outputs);
 
     public int Submit(Span<byte> batch, out Refusal refusal) => Submitter.Submit(batch, out refusal);
+
+    public bool Flush() => Executions?.TryStart() == true;
 
     public void ForwardLinkChanged(in LinkEvent change) => Submitter.Forwarding.LinkChanged(change);
 
@@ -223,6 +232,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             _digests.Taken(last, _digest);
         }
+
+        Executions?.Applied();
     }
 
     public void Restored() => _digests.Replaced();
@@ -297,6 +308,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             _isStopped = true;
             _nodes.Faulted.Add(group);
             _memberChanges?.EndAll();
+            Executions?.Stop();
         }
 
         Volatile.Read(ref _transfers)?.EndAll(refusal);

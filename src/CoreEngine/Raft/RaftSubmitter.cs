@@ -17,6 +17,11 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
     /// <inheritdoc cref="IGroupDriver.Submit"/>
     internal int Submit(Span<byte> batch, out Refusal refusal)
     {
+        if (group.Sessions.Rows is not null && Forwarding.MustExecute(batch))
+        {
+            return Forwarding.Execute(batch, out refusal);
+        }
+
         ProposeResult result = core.Propose(new ProposalReader(batch), group.Outputs);
         int taken = Accept(batch, result);
         refusal = result.Refusal;

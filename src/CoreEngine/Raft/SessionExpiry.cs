@@ -80,7 +80,8 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
         return proposed > 0;
     }
 
-    private bool Propose(ulong session) => Propose(EntryIdentity.OfControl(SessionControl.Expire, session, 0));
+    private bool Propose(ulong session) => EntryIdentity.OfControl(SessionControl.Expire, session, 0) is var expiry
+        && RaftDriver.Of(group).Executions?.TryExpire(expiry) != false && Propose(expiry);
 
     private bool Propose(EntryIdentity control)
     {

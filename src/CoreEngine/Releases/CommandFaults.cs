@@ -121,6 +121,20 @@ internal sealed class CommandFaults
         return true;
     }
 
+    /// <summary>A state machine that runs every command has met an entry with the leader's result.</summary>
+    /// <param name="isNext">All entries before it have been applied.</param>
+    internal void MeetResult(ulong index, bool isNext)
+    {
+        if (isNext)
+        {
+            _pause(
+                index,
+                index,
+                $"the group has run its commands as transactions since index {index} or earlier, and this release "
+                + "cannot apply those. Deploy one whose class does not set Deterministic in [Replicated]");
+        }
+    }
+
     /// <summary>How to skip this entry alone.</summary>
     internal string SkipAdvice(in CommandContext entry) => SkipAdvice(entry.Index, entry.Stamp);
 

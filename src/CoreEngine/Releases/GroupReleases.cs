@@ -164,6 +164,12 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
                 break;
             }
 
+            if ((flags & EntryFlags.Executed) != 0 && _machine.Rows is null)
+            {
+                _faults.MeetResult(RecordHeader.IndexOf(rest), isNext: count == 0);
+                break;
+            }
+
             commands += isControl || (flags & EntryFlags.OwnMask) != 0 ? 0 : 1;
             length += RecordHeader.SizeAt(rest, out _);
         }

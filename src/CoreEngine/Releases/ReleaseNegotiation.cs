@@ -9,6 +9,7 @@ using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Releases;
 
@@ -19,6 +20,7 @@ internal sealed class ReleaseNegotiation(
     Func<ReleaseEntry, bool> mayPropose, Func<bool> acceptsSecret)
 {
     private readonly ShardContext _shard = group.Shard;
+    private readonly RowMachine? _rows = machine.Rows as RowMachine;
     private Release _own = Describe(group, machine, gate);
     private readonly Shape? _shape = Shape.Parse(gate.Shape);
 
@@ -79,7 +81,8 @@ internal sealed class ReleaseNegotiation(
     internal void LedgerChanged(ReleaseLedger ledger)
     {
         IsAnnounced = ledger.Find(_shard.Replica) is { } own
-            && own.Release.BootId == _own.BootId && own.Index > _announceAfter;
+            && own.Release.BootId == _own.BootId && own.Index > _announceAfter
+            && own.Release.Rows.Length == _own.Rows.Length;
         IsCaughtUp |= IsAnnounced;
         gate.Misreading = ledger.Members.Select(static it => it.Release.Shape)
             .Where(shape => !shape.AsSpan().SequenceEqual(_own.Shape) && _shape is not null)
@@ -103,6 +106,11 @@ internal sealed class ReleaseNegotiation(
     /// <param name="hasData">Whether the group has had a command.</param>
     internal void Step(ReleaseLedger ledger, bool hasData)
     {
+        if (_rows is not null && _own.Rows is [] && group.Configuration.Level >= FeatureLevels.Secrets)
+        {
+            (_own, IsAnnounced) = (_own with { Rows = _rows.Schema.Own.ToBytes() }, false);
+        }
+
         if (_isChanged || _configuration != group.Configuration)
         {
             ReadMembers(ledger);
@@ -113,7 +121,8 @@ internal sealed class ReleaseNegotiation(
             Announce(ledger, _announceAfter);
         }
 
-        bool isSettled = IsAnnounced && !RetireFormer() && Advance(ledger, hasData);
+        bool isSettled = IsAnnounced && !RetireFormer() && Advance(ledger, hasData)
+            && !(_rows is { HasBegun: true } && _rows.Version < ledger.Version);
         if (gate.IsOpen)
         {
             return;
@@ -204,10 +213,16 @@ internal sealed class ReleaseNegotiation(
         _lacksSecret = ledger.Secret is null && (group.Options.Protocol.HasFeatureLevels
             ? _configuration.Level >= FeatureLevels.Secrets
             : ledger.SupportsSecrets(Members));
+        _rows?.Laggard = FindLaggard(ledger);
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]));
     }
+
+    /// <inheritdoc cref="RowMachine.Laggard"/>
+    private uint? FindLaggard(ReleaseLedger ledger) => ledger.Secret is null || !Members.All(it => ledger.Find(it) is not null)
+        ? null
+        : Members.FirstOrDefault(it => ledger.Find(it)!.Release is { Rows: [] } other && other.Build != _own.Build);
 
     private void TrackStarts(LedgerMember[] known)
     {
@@ -222,7 +237,7 @@ internal sealed class ReleaseNegotiation(
 
     private void Announce(ReleaseLedger ledger, ulong after)
     {
-        if (outbox.IsDue(ReleaseAction.Announce, (2 * after) + (ledger.IsStrict ? 1UL : 0)))
+        if (outbox.IsDue(ReleaseAction.Announce, (4 * after) + (_own.Rows is [] ? 0 : 2UL) + (ledger.IsStrict ? 1UL : 0)))
         {
             outbox.Propose(new(ReleaseAction.Announce, _shard.Replica) { Release = _own });
         }
@@ -249,6 +264,12 @@ internal sealed class ReleaseNegotiation(
     /// <returns>True if nothing more is expected to change.</returns>
     private bool Advance(ReleaseLedger ledger, bool hasData)
     {
+        // The leader is about to write the first transaction, after which only it runs OnVersionRaised.
+        if (_rows is { HasBegun: false, Laggard: 0 })
+        {
+            return false;
+        }
+
         if (!IsAdvancing(ledger, hasData))
         {
             return ledger.IsStrict && _commonVersion >= 0 && !ConfirmVersion(ledger);

@@ -71,7 +71,9 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
         if (read < HeaderBytes || header is not [(byte)'T', (byte)'S', (byte)'M', (byte)'1' or (byte)'2', ..])
         {
             throw new InvalidDataException(
-                "The snapshot was written by another kind of state machine. Open the group with that one.");
+                header.AsSpan().StartsWith(Rows.RowSnapshot.Tag)
+                    ? "The snapshot has the rows of a transactional class. Remove Deterministic from [Replicated]."
+                    : "The snapshot was written by another kind of state machine. Open the group with that one.");
         }
 
         byte[] more = new byte[ExtensionBytes];

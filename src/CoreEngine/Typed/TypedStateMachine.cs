@@ -10,7 +10,7 @@ using CoreEngine.Typed.Codecs;
 namespace CoreEngine;
 
 /// <summary>The base of all typed state machines. Derive from one of its subclasses.</summary>
-public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
+public abstract partial class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private const string Undecodable = "The command cannot be decoded. See the replica's log.";
 
@@ -129,7 +129,13 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         VerifyRelease();
     }
 
-    void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
+    void IReleasedMachine.Raise(in VersionRise rise)
+    {
+        if (RowState?.TryChangeInstance(rise.PreviousVersion) != false)
+        {
+            Raise(rise);
+        }
+    }
 
     IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
 
@@ -279,8 +285,13 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         long allocated = GC.GetAllocatedBytesForCurrentThread();
         foreach (CommittedEntry entry in batch)
         {
-            replies.ReplyTyped(entry, ApplyOne(entry, replies.IsWanted, apply));
+            if (RowState is not { } rows || !TryApplyResult(rows, entry, ref replies))
+            {
+                replies.ReplyTyped(entry, ApplyOne(entry, replies.IsWanted, apply));
+            }
         }
+
+        EndResults(batch.First + (ulong)batch.Count - 1);
 
         // A small command can add much to the state, so its size alone would not pace the measurements.
         long before = _cursor.AllocatedBytes;

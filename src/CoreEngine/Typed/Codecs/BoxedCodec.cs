@@ -1,6 +1,8 @@
 using System;
 using System.Collections.Generic;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -21,6 +23,12 @@ internal sealed class BoxedCodec<T>(Codec<T> inner) : Codec<object?>
     internal override object? Copy(object? value, int depth) => inner.Copy((T)value!, depth);
 
     internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) => inner.DescribeOrder(outer);
+
+    internal override void WriteOrder(KeyWriter key, object? value) => inner.WriteOrder(key, (T)value!);
+
+    internal override object? ReadOrder(ref KeyReader key) => inner.ReadOrder(ref key);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => inner.Describe(shapes);
 }

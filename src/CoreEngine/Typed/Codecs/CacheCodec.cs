@@ -1,4 +1,7 @@
+using System.Collections.Generic;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -13,6 +16,12 @@ internal sealed class CacheCodec<T>(Codec<T> inner) : Codec<T>
         _ = inner.Read(ref reader, use);
         return default!;
     }
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) => inner.DescribeOrder(outer);
+
+    internal override void WriteOrder(KeyWriter key, T value) => inner.WriteOrder(key, default!);
+
+    internal override T ReadOrder(ref KeyReader key) => inner.ReadOrder(ref key);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => inner.Describe(shapes, allowsNull);
 }

@@ -2,7 +2,9 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using CoreEngine.Model;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -67,6 +69,15 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
     internal virtual Shape Describe(ShapeTable shapes) => Describe(shapes, allowsNull: !typeof(T).IsValueType);
 
     internal abstract Shape Describe(ShapeTable shapes, bool allowsNull);
+
+    /// <summary>The type as a table's key, in the form of <see cref="StoredTable.Key"/>. Null if it has no exact order.
+    /// </summary>
+    /// <param name="outer">The codecs that contain this one.</param>
+    internal virtual JsonNode? DescribeOrder(HashSet<object> outer) => RowKeys.Describe(typeof(T));
+
+    internal virtual void WriteOrder(KeyWriter key, T value) => RowKeys.Write(key, value);
+
+    internal virtual T ReadOrder(ref KeyReader key) => RowKeys.Read<T>(ref key);
 
     internal static bool IsMalformed(Exception error) =>
         error is InvalidOperationException or FormatException or ArgumentException or OverflowException;

@@ -3,6 +3,8 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -67,6 +69,15 @@ internal sealed class EnumCodec<T>(
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         shapes.Get(this, Shape.Choice, allowsNull, shape => AddCases(shapes, shape, isNumeric));
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) => new JsonObject
+    {
+        ["$enum"] = new JsonObject(_written.Select(static it => KeyValuePair.Create(it.Name, (JsonNode?)it.Number))),
+    };
+
+    internal override void WriteOrder(KeyWriter key, T value) => key.Number(toNumber(value));
+
+    internal override T ReadOrder(ref KeyReader key) => fromNumber((long)key.Number());
 
     internal override Shape DescribeKey(ShapeTable shapes) => AddCases(shapes, new(Shape.Choice), asNumbers: false);
 

@@ -4,6 +4,8 @@ using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -51,6 +53,16 @@ internal abstract class FieldCodec<TOwner>(string name)
 
     /// <summary>Whether both hold an equal value, or the same object.</summary>
     internal abstract bool IsSame(TOwner left, TOwner right);
+
+    /// <summary>The same, but false where equal values can be stored differently, as 1.0 and 1.00 are.</summary>
+    internal abstract bool IsIdentical(TOwner left, TOwner right);
+
+    /// <inheritdoc cref="Codec{T}.DescribeOrder"/>
+    internal abstract JsonNode? DescribeOrder(HashSet<object> outer);
+
+    internal abstract void WriteOrder(KeyWriter key, TOwner owner);
+
+    internal abstract TOwner ReadOrder(ref KeyReader key, TOwner owner);
 
     internal abstract bool IsImmutable(HashSet<object> seen);
 
@@ -111,6 +123,15 @@ internal sealed class FieldCodec<TOwner, T>(
     internal override bool IsSame(TOwner left, TOwner right) => typeof(T).IsValueType || IsPlainValue
         ? EqualityComparer<T>.Default.Equals(get(left), get(right))
         : ReferenceEquals(get(left), get(right));
+
+    internal override bool IsIdentical(TOwner left, TOwner right) => IsSame(left, right)
+        && (!typeof(T).IsValueType || typeof(T).IsEnum || default(T) is int or long or bool or Guid or TimeSpan);
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) => codec.DescribeOrder(outer);
+
+    internal override void WriteOrder(KeyWriter key, TOwner owner) => codec.WriteOrder(key, get(owner));
+
+    internal override TOwner ReadOrder(ref KeyReader key, TOwner owner) => set(owner, codec.ReadOrder(ref key));
 
     internal override bool IsImmutable(HashSet<object> seen) => codec.IsImmutable(seen);
 

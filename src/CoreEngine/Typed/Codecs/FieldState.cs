@@ -102,6 +102,15 @@ internal sealed class FieldState<TMachine> : IStateJson
                 + "a copy. If no command depends on the sharing, set RestoresCopies in the [Replicated] attribute.");
         }
 
+        TMachine restored = Read(json, shape, migrations);
+        _codec.Fields.ForEach(field => field.Move(restored, _machine));
+        _prints.Restored();
+        return _machine;
+    }
+
+    /// <returns>An object of the class that has only its stored fields.</returns>
+    internal TMachine Read(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations)
+    {
         try
         {
             ReadOnlySpan<byte> stored = json;
@@ -112,10 +121,7 @@ internal sealed class FieldState<TMachine> : IStateJson
                     json, shape, _stored, _initial, migrations, Form.Reads is not null, !json.SequenceEqual(stored));
             }
 
-            TMachine restored = _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");
-            _codec.Fields.ForEach(field => field.Move(restored, _machine));
-            _prints.Restored();
-            return _machine;
+            return _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");
         }
         catch (JsonException error)
         {

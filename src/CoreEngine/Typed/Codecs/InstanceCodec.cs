@@ -4,6 +4,8 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -27,6 +29,12 @@ internal sealed class InstanceCodec<T>(
     private Instance[] Instances => field ??= fields is ObjectCodec<T> { HasWritableField: true }
         ? []
         : [.. declared().Select(it => new Instance(it.Name, it.Value, JsonOf(it.Value, JsonUse.Value)))];
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) => isValue ? fields?.DescribeOrder(outer) : null;
+
+    internal override void WriteOrder(KeyWriter key, T value) => fields!.WriteOrder(key, value);
+
+    internal override T ReadOrder(ref KeyReader key) => fields!.ReadOrder(ref key);
 
     internal override void Write(JsonSink sink, T value)
     {

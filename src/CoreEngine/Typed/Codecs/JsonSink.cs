@@ -49,13 +49,24 @@ internal sealed class JsonSink
         IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, bool namesInstances = true) =>
         Write(output, codec, value, use, out _, namesInstances: namesInstances);
 
+    /// <param name="seen">The mutable objects of other rows, to which those of this one are added.</param>
+    /// <exception cref="UnserializableException">The JSON would lack a part.</exception>
+    internal static void WriteRow<T>(
+        IBufferWriter<byte> output, Codec<T> codec, T value, string label, Dictionary<object, bool> seen)
+    {
+        if (Write(output, codec, value, JsonUse.State, out _, row: (label, seen)) is { } loss)
+        {
+            throw new UnserializableException(loss);
+        }
+    }
+
     internal static string? Write<T>(
         IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, out bool hasMarks, bool isSortKey = false,
-        bool namesInstances = true)
+        bool namesInstances = true, (string? Label, Dictionary<object, bool>? Seen) row = default)
     {
         JsonSink sink = _unused ?? new();
         _unused = null;
-        (sink.Use, sink.Member, sink._loss) = (use, "The value", null);
+        (sink.Use, sink.Member, sink._loss, sink._seen) = (use, row.Label ?? "The value", null, row.Seen);
         (sink.HasMarks, sink.IsSortKey, sink.NamesInstances) = (false, isSortKey, namesInstances);
         sink.Writer.Reset(output);
         codec.Write(sink, value);

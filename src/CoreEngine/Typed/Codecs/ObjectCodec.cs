@@ -2,6 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -179,6 +181,40 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         && Fields.TrueForAll(it => it.IsImmutable(seen)) && Cases.TrueForAll(it => it.IsImmutable(seen)));
 
     internal override bool IsNull(T value) => Unwrapped?.IsNull(value) ?? value is null;
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer)
+    {
+        JsonNode?[] parts = outer.Contains(this) || Cases is not [] || create is null
+            ? []
+            : [.. Fields.Select(it => it.DescribeOrder([.. outer, this]))];
+        return parts is [] || Array.Exists(parts, static it => it is null)
+            ? null
+            : new JsonObject(Fields.Zip(parts, static (field, part) => KeyValuePair.Create(field.Name, part)));
+    }
+
+    internal override void WriteOrder(KeyWriter key, T value)
+    {
+        if (!typeof(T).IsValueType && value?.GetType() != typeof(T))
+        {
+            throw new ArgumentException($"A key has null or a subclass in place of a {typeof(T).Name}.", nameof(key));
+        }
+
+        foreach (FieldCodec<T> field in Fields)
+        {
+            field.WriteOrder(key, value);
+        }
+    }
+
+    internal override T ReadOrder(ref KeyReader key)
+    {
+        T value = create!();
+        foreach (FieldCodec<T> field in Fields)
+        {
+            value = field.ReadOrder(ref key, value);
+        }
+
+        return value;
+    }
 
     /// <summary>Returns an instance whose fields hold the same objects.</summary>
     internal T CopyFields(T value)

@@ -4,7 +4,9 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.Numerics;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -172,6 +174,20 @@ internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
 
     internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
 
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) =>
+        inner.DescribeOrder(outer) is { } present ? new JsonArray(present) : null;
+
+    internal override void WriteOrder(KeyWriter key, T? value)
+    {
+        key.Order.Byte(value is null ? default : (byte)1);
+        if (value is { } present)
+        {
+            inner.WriteOrder(key, present);
+        }
+    }
+
+    internal override T? ReadOrder(ref KeyReader key) => key.Take(1)[0] == 0 ? null : inner.ReadOrder(ref key);
+
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => inner.Describe(shapes, true);
 }
 
@@ -198,6 +214,12 @@ internal sealed class NotNullCodec<T>(Codec<T> inner) : Codec<T>
     internal override T Copy(T value, int depth) => inner.Copy(value, depth);
 
     internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
+
+    internal override JsonNode? DescribeOrder(HashSet<object> outer) => inner.DescribeOrder(outer);
+
+    internal override void WriteOrder(KeyWriter key, T value) => inner.WriteOrder(key, value);
+
+    internal override T ReadOrder(ref KeyReader key) => inner.ReadOrder(ref key);
 
     internal override Shape Describe(ShapeTable shapes) =>
         shapes.IsExact ? inner.Describe(shapes, allowsNull: false) : base.Describe(shapes);

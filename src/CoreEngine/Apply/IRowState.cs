@@ -1,0 +1,9 @@
+namespace CoreEngine.Apply;
+
+/// <summary>The state of a class whose commands run only at the leader. Applying their changes runs no command, so it
+/// happens on the shard's thread.</summary>
+internal interface IRowState : IOffloadingMachine
+{
+    /// <summary>How many transactions have been applied.</summary>
+    ulong Position { get; }
+}

@@ -1,0 +1,135 @@
+using System;
+using System.Collections.Generic;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.Loop;
+using CoreEngine.Protocol;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Gives up the leader's jobs that do not end, and decides what fails because of them.</summary>
+/// <remarks>Heartbeats continue during such a job, so no election would end it. Shard's thread only.</remarks>
+internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
+{
+    /// <summary>A migration may take this many times as long as a command.</summary>
+    private const int PreparationFactor = 12;
+
+    /// <summary>An overdue command gets this long to return by itself, and then this long to be aborted.</summary>
+    private const long AbortNs = 250_000_000;
+    private const long StuckNs = 2_000_000_000;
+
+    /// <summary>The jobs that were given up and have not returned. Each holds a thread.</summary>
+    private readonly List<ExecutionJob> _abandoned = [];
+    private long _stuckAtNs = long.MaxValue;
+    private long _startedNs;
+    private long _dueNs = long.MaxValue;
+    private long _prepareAtNs;
+    private int _preparationFailures;
+    private EntryOrigin _condemned;
+
+    internal long Deadline =>
+        long.Min(long.Min(_dueNs, _stuckAtNs), _prepareAtNs > shard.Now ? _prepareAtNs : long.MaxValue);
+
+    /// <summary>False for a while after the first transaction or a migration has failed.</summary>
+    internal bool MayPrepare => shard.Now >= _prepareAtNs;
+
+    /// <summary>Why the condemned call fails.</summary>
+    internal Exception? Failure { get; private set; }
+
+    /// <summary>The caller should learn of the failure before its own timeout, and so should those behind it.</summary>
+    private long LimitNs => shard.ProposalTimeoutNs / 2;
+
+    internal bool HasCondemned(in EntryOrigin call) => Failure is not null && call == _condemned;
+
+    internal void Started() => (_startedNs, _dueNs) = (shard.Now, shard.Now + LimitNs);
+
+    internal void Ended() => _dueNs = long.MaxValue;
+
+    internal void Forget() => (Failure, _condemned) = (null, default);
+
+    /// <returns>True if the job has failed or is overdue, and must be dropped.</returns>
+    internal bool Check(ExecutionJob job)
+    {
+        if (!job.IsRunning && job.Error is null)
+        {
+            return _dueNs != long.MaxValue && Succeeded(job);
+        }
+
+        int ran = job.Ran;
+        _dueNs = _startedNs + (LimitNs * (ran < 0 ? PreparationFactor : 1));
+        if (job.IsRunning && (shard.Now < _dueNs || ran >= job.Calls.Count))
+        {
+            return false;
+        }
+
+        Exception error = job.IsRunning
+            ? new TimeoutException(
+                $"It did not return within {(_dueNs - _startedNs) / 1e9:0.#} s. Look for an endless loop or a "
+                + "blocking call. If it needs that long, split its work, or raise ProposalTimeout.")
+            : job.Error!;
+        if (ran < 0 || ran >= job.Calls.Count)
+        {
+            PreparationFailed(error);
+            return true;
+        }
+
+        _ = new ProposalReader(job.Calls[ran].Proposal.Span).TryRead(out Proposal call);
+        (_condemned, Failure) = (call.Origin, error);
+        return true;
+    }
+
+    internal void PreparationFailed(Exception error)
+    {
+        _prepareAtNs = shard.Now + (LimitNs << int.Min(_preparationFailures++, 6));
+        group.Context.SetProblem(
+            LogEvent.MigrationFailed,
+            "the state cannot be converted to rows or to the new application version, so it is unchanged, and the "
+            + $"leader tries again later: {error.GetType().Name}: {error.Message}");
+    }
+
+    internal void Abandon(ExecutionJob job)
+    {
+        long patienceNs = long.Max(_dueNs == long.MaxValue ? 0 : _dueNs - shard.Now, 0) + AbortNs;
+        job.Abandon(TimeSpan.FromTicks(patienceNs / TimeSpan.NanosecondsPerTick));
+        _abandoned.Add(job);
+        _stuckAtNs = shard.Now + patienceNs + StuckNs;
+    }
+
+    /// <summary>A thread that cannot be aborted is lost, so another replica should lead.</summary>
+    internal void Step()
+    {
+        if (_abandoned.RemoveAll(static it => !it.IsRunning) > 0 && _abandoned.Count == 0)
+        {
+            _stuckAtNs = long.MaxValue;
+            group.Context.ClearProblem(LogEvent.CommandStuck);
+        }
+
+        if (shard.Now >= _stuckAtNs)
+        {
+            _stuckAtNs = long.MaxValue;
+            group.Context.SetProblem(
+                LogEvent.CommandStuck,
+                $"{_abandoned.Count} commands have failed and are still running. Restart this replica to end them");
+            if (group.IsLeader && group.Configuration.Members.Length > 1)
+            {
+                _ = group.Driver.TransferAsync(0, shard.LeaderlessTimeoutNs).AsTask();
+            }
+        }
+    }
+
+    private bool Succeeded(ExecutionJob job)
+    {
+        Ended();
+        if (job.RaiseError is { } error)
+        {
+            PreparationFailed(error);
+        }
+        else if (_preparationFailures > 0 && MayPrepare && job.Executor is not null)
+        {
+            _preparationFailures = 0;
+            group.Context.ClearProblem(LogEvent.MigrationFailed);
+        }
+
+        return false;
+    }
+}

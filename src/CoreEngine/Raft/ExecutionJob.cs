@@ -1,0 +1,174 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime;
+using System.Runtime.CompilerServices;
+using System.Threading;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed.Rows;
+
+namespace CoreEngine.Raft;
+
+internal enum CallPlan : byte
+{
+    Run,
+
+    /// <summary>The session table will not take it for new.</summary>
+    Skip,
+
+    /// <summary>It is appended as it is.</summary>
+    Pass,
+
+    /// <summary>It has not returned in an earlier job.</summary>
+    Fail,
+}
+
+/// <param name="Proposal">In the queue's layout.</param>
+internal record struct PlannedCall(ReadOnlyMemory<byte> Proposal, CallPlan Plan)
+{
+    /// <summary>Where its entries end in the job's output.</summary>
+    internal int OutputEnd { get; set; }
+
+    /// <summary>Set if it has none.</summary>
+    internal Refusal Refusal { get; set; }
+}
+
+/// <summary>Runs a few milliseconds of calls on a worker. It is reused, unless it was given up.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "a worker may use the source for as long as the process lives")]
+internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
+{
+    /// <summary>The first results should not wait for all the others.</summary>
+    private const long SliceMs = 10;
+    private const int OutputBytes = 512 * 1024;
+
+    private readonly CancellationTokenSource _abort = new();
+    private Action? _run;
+    private volatile int _ran;
+    private volatile bool _isRunning;
+    private volatile bool _isAbandoned;
+
+    internal List<PlannedCall> Calls { get; } = [];
+
+    /// <summary>The entries to append, as proposals.</summary>
+    internal ByteBuffer Output { get; private set; } = new();
+
+    /// <summary>Null while the group logs commands, when every plan is to pass.</summary>
+    internal RowExecutor? Executor { get; private set; }
+
+    /// <summary>The application version that the rows should have.</summary>
+    internal int Version { get; set; }
+
+    /// <summary>Why a call with the plan to fail does.</summary>
+    internal Exception? Failure { get; set; }
+
+    /// <summary>How many calls have their output; -1 during the transactions that precede them.</summary>
+    internal int Ran => _ran;
+
+    internal bool IsRunning => _isRunning;
+
+    /// <summary>The output and the executor are unusable.</summary>
+    internal Exception? Error { get; private set; }
+
+    /// <summary>What OnVersionRaised threw. The calls have then run under the former version.</summary>
+    internal Exception? RaiseError { get; private set; }
+
+    internal void Reset(RowExecutor? executor)
+    {
+        Calls.Clear();
+        Output = Output.Length > 4 * OutputBytes ? new() : Output;
+        Output.Clear();
+        (Executor, Error, RaiseError, _ran) = (executor, null, null, -1);
+    }
+
+    internal void Start()
+    {
+        if (Executor is null)
+        {
+            Run();
+            return;
+        }
+
+        _isRunning = true;
+        group.Shard.Calls.Begin(this, "a command", group);
+        group.Shard.RunStateMachine(this);
+    }
+
+    /// <summary>Stops the command at its next use of a table, and otherwise aborts its thread.</summary>
+    /// <param name="patience">How long it may take to return by itself.</param>
+    internal void Abandon(TimeSpan patience)
+    {
+        _isAbandoned = true;
+        Executor?.Abandon();
+        group.Shard.Calls.End(this);
+        Ambient.CancelAfter(_abort, patience);
+    }
+
+    public void Execute()
+    {
+        try
+        {
+            if (RuntimeFeature.IsDynamicCodeSupported && !Ambient.IsSimulated)
+            {
+                // An abort can leave the application's objects half changed. But each retry of an endless command
+                // would otherwise keep another core busy, or fill the heap.
+#pragma warning disable SYSLIB0046
+                ControlledExecution.Run(_run ??= Run, _abort.Token);
+#pragma warning restore SYSLIB0046
+            }
+            else
+            {
+                Run();
+            }
+        }
+        catch (Exception error)
+        {
+            // Out of memory, or aborted. The shard's thread fails the call, and drops the executor.
+            Error = error;
+        }
+
+        group.Shard.Calls.End(this);
+        _isRunning = false;
+        group.Control.Signal();
+        group.Shard.Calls.Wake(group.Shard.Ring);
+    }
+
+    private void Run()
+    {
+        long endMs = Ambient.TickCount + SliceMs;
+        Executor?.Prepare(Output);
+        RaiseError = Executor?.Version < Version ? Executor.Raise(Version, Output) : null;
+        _ran = 0;
+        for (int at = 0; at < Calls.Count && !_isAbandoned && (at == 0 || HasRoom(endMs)); _ran = ++at)
+        {
+            PlannedCall call = Calls[at];
+            Calls[at] = call with { Refusal = Write(call), OutputEnd = Output.Length };
+        }
+    }
+
+    private bool HasRoom(long endMs) => Output.Length < OutputBytes && Ambient.TickCount < endMs;
+
+    private Refusal Write(in PlannedCall call)
+    {
+        _ = new ProposalReader(call.Proposal.Span).TryRead(out Proposal proposal);
+        switch (call.Plan)
+        {
+            case CallPlan.Run:
+                return Executor!.Execute(proposal, Output);
+            case CallPlan.Skip:
+                ResultWriter.Write(Output, proposal, new(ResultKind.Unexecuted, 0), []);
+                break;
+            case CallPlan.Fail:
+                Executor!.Fail(proposal, Failure!, Output);
+                break;
+            default:
+                Output.Raw(call.Proposal.Span);
+                break;
+        }
+
+        return default;
+    }
+}

@@ -1,0 +1,77 @@
+using System;
+using System.IO;
+using System.Text;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>The form in which a release writes a row.</summary>
+/// <param name="Migrations">How many state migrations that release has.</param>
+/// <param name="Bytes">Its exact <see cref="Codecs.Shape"/>.</param>
+internal sealed record StoredShape(int Migrations, byte[] Bytes)
+{
+    internal bool IsSame(StoredShape other) => Migrations == other.Migrations && Bytes.SequenceEqual(other.Bytes);
+
+    internal static StoredShape Read(ref FieldReader reader) =>
+        new((int)reader.Number(int.MaxValue), reader.Bytes(int.MaxValue).ToArray());
+
+    internal void Write(ByteBuffer target)
+    {
+        target.Varint((ulong)Migrations);
+        target.Bytes(Bytes);
+    }
+}
+
+/// <param name="Key">JSON: a scalar's name, an array around a nullable type, or an object of parts. An enum is an
+/// object with the member <c>$enum</c>, which has its numbers.</param>
+/// <param name="Shapes">A row starts with its shape's position here, and then has its JSON.</param>
+internal sealed record StoredTable(string Name, string Key, bool IgnoresCase, StoredShape[] Shapes);
+
+/// <summary>Says what the trees of a <see cref="RowVersion"/> hold, so that rows can be read without their class. It
+/// also describes what a release would write.</summary>
+/// <param name="Version">The application version that the rows have been raised to.</param>
+/// <param name="Fields">The shape of the one row that has the class's other fields.</param>
+/// <param name="Tables">Only ever appended to, because a table's position gives its tree.</param>
+internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[] Tables)
+{
+    /// <exception cref="InvalidDataException">The bytes are not a catalog.</exception>
+    internal static RowCatalog Parse(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new FieldReader(bytes);
+        (int version, StoredShape fields) = ((int)reader.Number(int.MaxValue), StoredShape.Read(ref reader));
+        var tables = new StoredTable[reader.Number((ulong)bytes.Length)];
+        foreach (ref StoredTable table in tables.AsSpan())
+        {
+            table = new(
+                Encoding.UTF8.GetString(reader.Bytes(bytes.Length)), Encoding.UTF8.GetString(reader.Bytes(bytes.Length)),
+                reader.Flag(), new StoredShape[reader.Number((ulong)bytes.Length)]);
+            foreach (ref StoredShape shape in table.Shapes.AsSpan())
+            {
+                shape = StoredShape.Read(ref reader);
+            }
+        }
+
+        return reader.IsComplete
+            ? new(version, fields, tables)
+            : throw new InvalidDataException("The catalog of the rows is malformed, or is from a later CoreEngine.");
+    }
+
+    internal byte[] ToBytes()
+    {
+        var target = new ByteBuffer();
+        target.Varint((ulong)Version);
+        Fields.Write(target);
+        target.Varint((ulong)Tables.Length);
+        foreach (StoredTable table in Tables)
+        {
+            target.Bytes(Encoding.UTF8.GetBytes(table.Name));
+            target.Bytes(Encoding.UTF8.GetBytes(table.Key));
+            target.Varint(table.IgnoresCase ? 1UL : 0);
+            target.Varint((ulong)table.Shapes.Length);
+            Array.ForEach(table.Shapes, shape => shape.Write(target));
+        }
+
+        return target.Written.ToArray();
+    }
+}

@@ -1,0 +1,35 @@
+using System;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>Walks a range of a tree. After a change to the tree, it continues behind its last key.</summary>
+/// <param name="from">The lowest key of an ascending walk; null for a descending one.</param>
+/// <param name="below">All keys are lower. Null for no bound.</param>
+internal sealed class RowCursor(byte[]? from, byte[]? below)
+{
+    private readonly ByteBuffer _last = new(32);
+    private (RowTree? Tree, long Stamp) _seen;
+
+    internal RowPlace Place { get; private set; }
+
+    internal bool MoveNext(RowTree tree)
+    {
+        Place = _seen.Tree is null ? First(tree)
+            : _seen == (tree, tree.Stamp) ? from is null ? tree.Previous(Place) : tree.Next(Place)
+            : from is null ? tree.Before(_last.Written)
+            : tree.From(_last.Written, skipsEqual: true);
+        if (!Place.Exists || (below is not null && Place.Key.SequenceCompareTo(below) >= 0))
+        {
+            return false;
+        }
+
+        _seen = (tree, tree.Stamp);
+        _last.Clear();
+        _last.Raw(Place.Key);
+        return true;
+    }
+
+    private RowPlace First(RowTree tree) =>
+        from is not null ? tree.From(from) : below is not null ? tree.Before(below) : tree.Last();
+}

@@ -1,0 +1,238 @@
+using System;
+using System.Buffers;
+using System.Linq;
+using CoreEngine.Apply;
+using CoreEngine.IO;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed.Codecs;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>Runs commands at the leader, one after another, and writes an entry with the outcome of each.</summary>
+/// <remarks>It has its own version of the rows, which runs ahead of the commit. It is dropped as soon as one of its
+/// entries is not appended. One thread at a time.</remarks>
+internal sealed class RowExecutor
+{
+    private const long WarningPauseMs = 1000;
+
+    private readonly RowSchema _schema;
+    private readonly IRowHost _host;
+    private readonly RowVersion _rows;
+    private readonly RowTransaction _transaction;
+    private readonly ulong _group;
+    private readonly CommandRandom _random = new();
+    private readonly DecompressedCommands _commands = new();
+    private readonly ArrayBufferWriter<byte> _reply = new();
+    private ByteBuffer _changes = new();
+    private IRowHost _instance;
+    private bool _hasParts;
+    private (ulong Index, ulong Term, ulong Stamp) _next;
+    private byte[]? _secret;
+    private long _warnAtMs;
+
+    /// <summary>Call it where the state machine may be entered.</summary>
+    /// <inheritdoc cref="RowMachine.Capture" path="/exception"/>
+    internal RowExecutor(RowMachine machine, ulong group)
+    {
+        (_schema, _host, _group, _hasParts) = (machine.Schema, machine.Host, group, machine.HasParts);
+        _rows = machine.Capture().Fork();
+        _transaction = new(_schema, isQuery: false);
+        _instance = _host.Copy(Version);
+    }
+
+    internal int Version => _rows.Catalog.Version;
+
+    internal ulong Position => _rows.Position;
+
+    /// <inheritdoc cref="RowTransaction.Abandon"/>
+    internal void Abandon() => _transaction.Abandon();
+
+    /// <summary>Sets the next command's context. Neither index nor stamp is above its entry's, so they also rise from
+    /// one leader to the next.</summary>
+    internal void Advance(ulong index, ulong term, ulong stamp, in ApplyRules rules) =>
+        (_next, _secret) = ((ulong.Max(index, _next.Index), term, ulong.Max(stamp, _next.Stamp)), rules.Secret);
+
+    /// <summary>Writes the transaction that must precede the commands, if there is one. It has the whole state of a
+    /// group without rows, and adds this release to the catalog. It also drops a former leader's parts.</summary>
+    internal void Prepare(ByteBuffer output)
+    {
+        RowLayout layout = _schema.LayoutOf(_rows);
+        if (_rows.Position > 0 && layout.IsComplete && !_hasParts)
+        {
+            return;
+        }
+
+        BeginChanges([]);
+        _ = _rows.Position == 0 ? _rows.Export(_changes, int.MaxValue).Last() : null;
+        if (!layout.IsComplete)
+        {
+            Register(layout);
+        }
+
+        Commit(output, default);
+    }
+
+    /// <summary>Runs OnVersionRaised as a transaction.</summary>
+    /// <returns>What it threw, or null.</returns>
+    internal Exception? Raise(int version, ByteBuffer output)
+    {
+        IRowHost former = _instance;
+        _instance = _host.Copy(version);
+        if (Attempt([], raisedTo: version) is { } error)
+        {
+            _instance = former;
+            return error;
+        }
+
+        _rows.PutOnly(RowVersion.CatalogTree, (_rows.Catalog with { Version = version }).ToBytes(), _changes);
+        Commit(output, default);
+        return null;
+    }
+
+    /// <returns>Why the call gets no entry, or default.</returns>
+    internal Refusal Execute(in Proposal call, ByteBuffer output)
+    {
+        ReadOnlySpan<byte> command = call.Payload[EntryIdentity.BytesOf(call.Kind)..];
+        _commands.Clear();
+        switch (Attempt((call.Kind & EntryFlags.Packed) == 0 ? command : _commands.Restore(command), raisedTo: null))
+        {
+            case CommandRefusedException refused:
+                Warn($"refused a command: {refused.Message}");
+                return refused.Refusal;
+            case { } error:
+                Fail(call, error, output);
+                return default;
+            default:
+                Commit(output, call);
+                return default;
+        }
+    }
+
+    /// <summary>A failure has an entry too. It may rest on changes that never commit, and a retry must find it.
+    /// </summary>
+    internal void Fail(in Proposal call, Exception error, ByteBuffer output)
+    {
+        if (!_instance.Expects(error))
+        {
+            Warn("a command failed, and changed nothing", error);
+        }
+
+        BeginChanges(ReplyCodec.WriteFailure(_reply, error));
+        Commit(output, call);
+    }
+
+    private void Register(RowLayout layout)
+    {
+        object fields = _schema.FieldsOf(_rows);
+        _rows.PutOnly(RowVersion.CatalogTree, layout.Complete().ToBytes(), _changes);
+        var json = new ArrayBufferWriter<byte>();
+        _ = _schema.Fields.Write(fields, json, new(System.Collections.Generic.ReferenceEqualityComparer.Instance));
+        _rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, _changes);
+        (int start, TablePlace[] places) = (_changes.Length, _schema.LayoutOf(_rows).Tables);
+        foreach (TableCodec table in _schema.Tables.Where(it => layout.Tables[it.Ordinal].Tree < 0))
+        {
+            RowTree initial = _schema.Initial.Trees[RowVersion.FirstTable + table.Ordinal];
+            for (RowPlace row = initial.From([]); row.Exists; row = initial.Next(row))
+            {
+                RowChanges.Put(_changes, places[table.Ordinal].Tree, row.Key, [], row.Value);
+            }
+        }
+
+        _rows.Apply(_changes.Written[start..]);
+    }
+
+    /// <summary>Leaves the reply and the changes in <see cref="_changes"/>, or else changes nothing.</summary>
+    /// <exception cref="OutOfMemoryException">The rows may be changed in part, so the executor is unusable.</exception>
+    private Exception? Attempt(ReadOnlySpan<byte> command, int? raisedTo)
+    {
+        object fields = _schema.FieldsOf(_rows);
+        CommandContext context = NextContext(raisedTo ?? Version);
+        _transaction.Begin(_rows);
+        RowTransaction.Current = _transaction;
+        try
+        {
+            _schema.Fields.Load(fields, _instance);
+            _reply.ResetWrittenCount();
+            if (raisedTo is null)
+            {
+                _instance.Run(command, context, _reply);
+            }
+            else
+            {
+                _instance.Raise(Version, context);
+            }
+
+            WriteChanges(fields);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The application's code may throw anything, and that fails only its call.
+            _transaction.End(rollsBack: true);
+            return error;
+        }
+        finally
+        {
+            RowTransaction.Current = null;
+        }
+
+        _transaction.End(rollsBack: false);
+        return null;
+    }
+
+    /// <summary>The fields come last, because only the tables can be rolled back.</summary>
+    private void WriteChanges(object fields)
+    {
+        BeginChanges(_reply.WrittenCount <= Limits.ReplyBytesMax ? _reply.WrittenSpan : throw new UnserializableException(
+            $"The reply exceeds {Limits.ReplyBytesMax - 1} bytes. Return less, and read the rest with a query."));
+        _transaction.WriteTables(_changes);
+        if (_schema.Fields.IsUnchanged(fields, _instance))
+        {
+            return;
+        }
+
+        ArrayBufferWriter<byte> json = _transaction.Json;
+        json.ResetWrittenCount();
+        object? holder = _schema.Fields.Write(_instance, json, _transaction.Seen);
+        if (!json.WrittenSpan.SequenceEqual(_rows.Tree(RowVersion.FieldTree).Find([]).Value))
+        {
+            holder ??= _schema.Fields.Read(json.WrittenSpan, _schema.Own.Fields, _schema.Migrations);
+            _rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, _changes);
+            _rows.Fields = holder;
+        }
+    }
+
+    private void BeginChanges(ReadOnlySpan<byte> reply)
+    {
+        _changes.Clear();
+        _changes.Bytes(reply);
+    }
+
+    private void Commit(ByteBuffer output, in Proposal call)
+    {
+        ResultWriter.WriteTransaction(output, call, _rows.Position++, _changes.Written);
+        (_changes, _hasParts) = (_changes.Length > Limits.EntryBytesMax ? new() : _changes, false);
+        _next = (_next.Index + 1, _next.Term, _next.Stamp + 1);
+    }
+
+    /// <remarks>The constructor with parameters would allocate a generator.</remarks>
+    private CommandContext NextContext(int version) => new()
+    {
+        Index = _next.Index,
+        Term = _next.Term,
+        Stamp = _next.Stamp,
+        ApplicationVersion = version,
+        Random = _random.Start(_group, _next.Index, _next.Term, _next.Stamp, _secret),
+    };
+
+    private void Warn(string text, Exception? error = null)
+    {
+        if (Ambient.TickCount >= _warnAtMs)
+        {
+            _warnAtMs = Ambient.TickCount + WarningPauseMs;
+            _host.Warn(error is null ? text : $"{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,186 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.IO.Pipelines;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>One replica's rows of a transactional class: applies the leader's transactions, and hands out committed
+/// versions.</summary>
+/// <remarks>Until the first transaction, the state is that of the instance: its initial one, or what a release that
+/// logged commands has left. That transaction has the leader's whole state, so all replicas start equal. Only the
+/// thread that may enter the state machine uses this class, unless a member says otherwise.</remarks>
+internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
+{
+    /// <summary>Larger fields are decoded on a worker.</summary>
+    private const int InlineFieldBytesMax = 16 * 1024;
+
+    private RowVersion _rows = new();
+
+    /// <summary>The parts of a transaction whose last entry is still to come.</summary>
+    private List<byte[]> _parts = [];
+    private RowVersion? _captured;
+
+    /// <summary>The holder whose values the instance has.</summary>
+    private object? _loaded;
+
+    /// <summary>The application version of the instance's state, if the group's has risen without it.</summary>
+    private int? _formerVersion;
+    private RowTransaction? _idleQuery;
+    private volatile int _version = -1;
+
+    public ulong Position => _rows.Position;
+
+    /// <summary>Commands from before the first transaction run on every replica.</summary>
+    public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields;
+
+    internal IRowHost Host => host;
+
+    internal RowSchema Schema => schema;
+
+    /// <summary>Any thread.</summary>
+    internal bool HasBegun => _version >= 0;
+
+    /// <summary>Any thread: the application version of the rows; -1 before the first transaction.</summary>
+    internal int Version => _version;
+
+    internal bool HasTables => schema.Tables.Count > 0;
+
+    internal bool HasParts => _parts.Count > 0;
+
+    /// <summary>Shard's thread: a member that cannot apply transactions yet, or 0. Null until that is known.</summary>
+    internal uint? Laggard { get; set; }
+
+    private bool HasLargeFields { get; set; }
+
+    private ApplyRules Rules => ((ITypedMachine)host).Rules;
+
+    public void WorkerStarting()
+    {
+    }
+
+    public void WorkerReturned()
+    {
+    }
+
+    /// <summary>Returns the committed state, which any thread can then read.</summary>
+    /// <exception cref="Codecs.UnserializableException">The instance's state cannot be stored.</exception>
+    internal RowVersion Capture() => _captured ??= Position > 0 ? _rows.Fork() : CaptureInstance();
+
+    /// <summary>The group's version rises, or a command is about to run on the instance.</summary>
+    /// <returns>False if the instance must be left alone, because the leader runs such code.</returns>
+    internal bool TryChangeInstance(int version)
+    {
+        _captured = null;
+        _formerVersion ??= HasTables ? version : null;
+        return Position == 0 && !HasTables;
+    }
+
+    /// <returns>The reply, valid until the next entry.</returns>
+    internal ReadOnlySpan<byte> Apply(ResultHead head, ReadOnlySpan<byte> body)
+    {
+        if (head.Kind is ResultKind.FirstPart or ResultKind.Part)
+        {
+            _parts = head.Kind == ResultKind.FirstPart ? [] : _parts;
+            _parts.Add(body.ToArray());
+            return default;
+        }
+
+        if (!head.IsTransaction || !head.Follows(Position))
+        {
+            return default;
+        }
+
+        var reader = new ByteReader(head.Kind == ResultKind.Last ? JoinParts() : body);
+        _ = reader.TryBytes(int.MaxValue, out ReadOnlySpan<byte> reply);
+        (_captured, _parts) = (null, HasParts ? [] : _parts);
+        _rows.Apply(reader.Rest);
+        _rows.Position++;
+        return reply;
+    }
+
+    /// <summary>Keeps the instance's fields current, for code that holds on to it.</summary>
+    /// <exception cref="System.IO.InvalidDataException">This release cannot read them.</exception>
+    internal void EndBatch()
+    {
+        if (Position > 0 && (_rows.Fields is null || _rows.Fields != _loaded))
+        {
+            schema.Fields.Load(_loaded = schema.FieldsOf(_rows), host);
+            HasLargeFields = _rows.Tree(RowVersion.FieldTree).Find([]).Value.Length > InlineFieldBytesMax;
+            _version = _rows.Catalog.Version;
+        }
+    }
+
+    /// <summary>Any thread: runs a function on a private copy of the instance, which shows one version.</summary>
+    internal TResult Query<TMachine, TArgument, TResult>(
+        RowVersion rows, Func<TMachine, TArgument, TResult> query, TArgument argument)
+    {
+        IRowHost copy = host.Copy(rows.Catalog.Version);
+        schema.Fields.Load(schema.FieldsOf(rows), copy);
+        RowTransaction transaction = Interlocked.Exchange(ref _idleQuery, null) ?? new(schema, isQuery: true);
+        RowTransaction? outer = RowTransaction.Current;
+        transaction.Begin(rows);
+        RowTransaction.Current = transaction;
+        try
+        {
+            return query((TMachine)copy, argument);
+        }
+        finally
+        {
+            RowTransaction.Current = outer;
+            transaction.End(rollsBack: false);
+            Volatile.Write(ref _idleQuery, transaction);
+        }
+    }
+
+    /// <returns>Null while the state is that of a class without tables, in the format of a deterministic one.</returns>
+    internal IComparableState? CaptureSnapshot() =>
+        Position > 0 || HasTables ? new RowSnapshot(Capture(), [.. _parts]) : null;
+
+    /// <returns>False, and nothing is read, if the snapshot is that of a deterministic class.</returns>
+    internal async Task<bool> TryRestoreAsync(PipeReader reader, CancellationToken cancellationToken)
+    {
+        RowSnapshot? snapshot = await RowSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
+        RowVersion? rows = snapshot?.Rows;
+        object? fields = rows is null ? null : schema.FieldsOf(rows);
+        (_rows, _parts) = (rows is { Position: > 0 } ? rows : new(), [.. snapshot?.Parts ?? []]);
+        (_captured, _loaded, _formerVersion, _version) = (null, null, null, -1);
+        Former = rows is { Position: 0 } ? rows : null;
+        if (fields is not null)
+        {
+            schema.Fields.Load(fields, host);
+        }
+
+        EndBatch();
+        return snapshot is not null;
+    }
+
+    /// <summary>The state of a class with tables that was restored before its first transaction.</summary>
+    private RowVersion? Former { get; set; }
+
+    private RowVersion CaptureInstance()
+    {
+        if (Former is not null)
+        {
+            return Former;
+        }
+
+        (RowVersion rows, ByteBuffer changes, ArrayBufferWriter<byte> json) = (schema.Initial.Fork(), new(), new());
+        _ = schema.Fields.Write(host, json, new(ReferenceEqualityComparer.Instance));
+        RowCatalog catalog = schema.Own with { Version = _formerVersion ?? Rules.Version };
+        rows.PutOnly(RowVersion.CatalogTree, catalog.ToBytes(), changes);
+        rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, changes);
+        return rows;
+    }
+
+    private ReadOnlySpan<byte> JoinParts()
+    {
+        var whole = new ByteBuffer(_parts.Count * _parts[0].Length);
+        _parts.ForEach(part => whole.Raw(part));
+        return whole.Written;
+    }
+}

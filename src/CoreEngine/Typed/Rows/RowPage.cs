@@ -1,0 +1,189 @@
+using System;
+using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>A node of a <see cref="RowTree"/>: records of <c>u16 keyLength | key | value</c> in one array, by key.
+/// </summary>
+/// <remarks>Rows are no objects, so the garbage collector has little to trace. An inner page has a record without a
+/// value for each child. Its key is a lower bound of the child's keys, and that of the first record is not used.
+/// </remarks>
+internal sealed class RowPage(long owner, bool isLeaf, int capacity)
+{
+    private const int CountMax = 32;
+    private const int BytesMax = 4096;
+
+    /// <summary>A child can split into several pages before its parent does.</summary>
+    private const int Slots = CountMax + 8;
+    private const int LengthBytes = sizeof(ushort);
+
+    private byte[] _bytes = new byte[capacity];
+    private Offsets _offsets;
+
+    /// <summary>The tree that may change the page. Any other copies it first.</summary>
+    internal long Owner => owner;
+
+    /// <summary>Null in a leaf.</summary>
+    internal RowPage[]? Children { get; } = isLeaf ? null : new RowPage[Slots];
+
+    internal int Count { get; private set; }
+
+    /// <summary>A large row ends up alone in its leaf, so a change to its neighbour does not copy it.</summary>
+    internal bool IsOverfull => Count > CountMax || (Used > BytesMax && Count > (Children is null ? 1 : 3));
+
+    internal bool IsSparse => Count <= CountMax / 4 && Used <= BytesMax / 4;
+
+    private int Used => _offsets[Count];
+
+    internal ReadOnlySpan<byte> KeyAt(int slot)
+    {
+        ReadOnlySpan<byte> record = _bytes.AsSpan(_offsets[slot]);
+        return record.Slice(LengthBytes, BinaryPrimitives.ReadUInt16LittleEndian(record));
+    }
+
+    internal ReadOnlySpan<byte> ValueAt(int slot) => _bytes.AsSpan(ValueStart(slot).._offsets[slot + 1]);
+
+    /// <summary>The first slot whose key is at least this one, or <see cref="Count"/>.</summary>
+    internal int Search(ReadOnlySpan<byte> key, out bool isEqual)
+    {
+        (int low, int high, isEqual) = (Children is null ? 0 : 1, Count, false);
+        while (low < high)
+        {
+            int middle = (low + high) >> 1;
+            int order = KeyAt(middle).SequenceCompareTo(key);
+            if (order == 0)
+            {
+                isEqual = true;
+                return middle;
+            }
+
+            (low, high) = order < 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        return low;
+    }
+
+    /// <summary>The slot of the child whose range has a key.</summary>
+    internal int ChildOf(ReadOnlySpan<byte> key) => Search(key, out bool isEqual) - (isEqual ? 0 : 1);
+
+    internal void Insert(int slot, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowPage? child = null)
+    {
+        Span<int> offsets = _offsets;
+        offsets[slot..(Count + 1)].CopyTo(offsets[(slot + 1)..]);
+        Children?.AsSpan(slot..Count).CopyTo(Children.AsSpan(slot + 1));
+        Children?[slot] = child!;
+        Count++;
+        Span<byte> record = Resize(slot, offsets[slot], 0, LengthBytes + key.Length + value.Length);
+        BinaryPrimitives.WriteUInt16LittleEndian(record, (ushort)key.Length);
+        key.CopyTo(record[LengthBytes..]);
+        value.CopyTo(record[(LengthBytes + key.Length)..]);
+    }
+
+    /// <summary>Replaces a value, apart from so many bytes at its start and its end.</summary>
+    internal void Replace(int slot, int keptBefore, int keptAfter, ReadOnlySpan<byte> middle)
+    {
+        int start = ValueStart(slot) + keptBefore;
+        int length = _offsets[slot + 1] - keptAfter - start;
+        ArgumentOutOfRangeException.ThrowIfNegative(length);
+        middle.CopyTo(Resize(slot, start, length, middle.Length));
+    }
+
+    internal void Remove(int slot)
+    {
+        Span<int> offsets = _offsets;
+        _ = Resize(slot, offsets[slot], offsets[slot + 1] - offsets[slot], 0);
+        offsets[(slot + 1)..(Count + 1)].CopyTo(offsets[slot..]);
+        Children?.AsSpan((slot + 1)..Count).CopyTo(Children.AsSpan(slot));
+        Children?[Count - 1] = null!;
+        Count--;
+    }
+
+    /// <summary>Returns a page with the records from a slot on.</summary>
+    internal RowPage Copy(long newOwner, int from = 0)
+    {
+        int start = _offsets[from];
+        var copy = new RowPage(newOwner, Children is null, CapacityFor(Used - start)) { Count = Count - from };
+        _bytes.AsSpan(start..Used).CopyTo(copy._bytes);
+        Children?.AsSpan(from..Count).CopyTo(copy.Children);
+        for (int slot = from; slot <= Count; slot++)
+        {
+            copy._offsets[slot - from] = _offsets[slot] - start;
+        }
+
+        return copy;
+    }
+
+    /// <summary>Moves the upper records to a new page.</summary>
+    /// <param name="isAppending">Keys arrive in order, so this page stays full.</param>
+    internal RowPage Split(bool isAppending)
+    {
+        int kept = isAppending && Children is null ? Count - 1 : Count / 2;
+        RowPage upper = Copy(owner, kept);
+        Children?.AsSpan(kept..Count).Clear();
+        Count = kept;
+        Shrink();
+        return upper;
+    }
+
+    /// <summary>Appends the records of the next page, if they fit.</summary>
+    /// <param name="separator">The lower bound of that page.</param>
+    internal bool TryMerge(RowPage next, ReadOnlySpan<byte> separator)
+    {
+        if (Count + next.Count > CountMax * 3 / 4 || Used + next.Used + separator.Length > BytesMax * 3 / 4)
+        {
+            return false;
+        }
+
+        for (int slot = 0; slot < next.Count; slot++)
+        {
+            ReadOnlySpan<byte> key = slot == 0 && Children is not null ? separator : next.KeyAt(slot);
+            Insert(Count, key, next.ValueAt(slot), next.Children?[slot]);
+        }
+
+        return true;
+    }
+
+    private static int CapacityFor(int used) => (int)long.Min(used + (used >> 3) + 32L, Array.MaxLength);
+
+    private int ValueStart(int slot) =>
+        _offsets[slot] + LengthBytes + BinaryPrimitives.ReadUInt16LittleEndian(_bytes.AsSpan(_offsets[slot]));
+
+    /// <summary>Gives a part of a record another length, and returns that part.</summary>
+    private Span<byte> Resize(int slot, int start, int length, int newLength)
+    {
+        if (newLength != length)
+        {
+            (int used, int growth) = (Used, newLength - length);
+            if (used + growth > _bytes.Length)
+            {
+                Array.Resize(ref _bytes, CapacityFor(used + growth));
+            }
+
+            _bytes.AsSpan((start + length)..used).CopyTo(_bytes.AsSpan(start + newLength));
+            foreach (ref int offset in ((Span<int>)_offsets)[(slot + 1)..(Count + 1)])
+            {
+                offset += growth;
+            }
+
+            Shrink();
+        }
+
+        return _bytes.AsSpan(start, newLength);
+    }
+
+    private void Shrink()
+    {
+        if (_bytes.Length / 2 > CapacityFor(Used))
+        {
+            Array.Resize(ref _bytes, CapacityFor(Used));
+        }
+    }
+
+    /// <summary>Where each record starts, and then where the last one ends.</summary>
+    [InlineArray(Slots + 1)]
+    private struct Offsets
+    {
+        private int _first;
+    }
+}

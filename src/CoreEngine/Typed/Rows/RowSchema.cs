@@ -1,0 +1,62 @@
+using System;
+using System.Collections.Generic;
+using System.Text.Json.Nodes;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>The tables and other fields of one instance of a transactional class, in this release.</summary>
+internal sealed class RowSchema
+{
+    internal RowSchema()
+    {
+        Direct = new(this, isQuery: false);
+        Direct.Begin(new());
+    }
+
+    internal List<TableCodec> Tables { get; } = [];
+
+    internal IFieldRow Fields { get; private set; } = null!;
+
+    internal IReadOnlyList<Func<JsonNode?, JsonNode?>> Migrations { get; private set; } = [];
+
+    /// <summary>What this release writes.</summary>
+    internal RowCatalog Own => field ??= new(
+        0, new(Migrations.Count, Fields.Shape), [.. Tables.ConvertAll(it => it.Describe(Migrations.Count))]);
+
+    /// <summary>Holds the rows until the instance joins a group: those of its constructor, and of a unit test.
+    /// </summary>
+    internal RowTransaction? Direct { get; private set; }
+
+    /// <summary>The tables' rows at that time, with <see cref="Own"/> as their layout. Never changed.</summary>
+    internal RowVersion Initial { get; private set; } = null!;
+
+    /// <summary>Call it after the class's constructor. Repeating the call changes nothing.</summary>
+    /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
+    internal void Seal(IFieldRow fields, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations)
+    {
+        if (Direct is not { } direct)
+        {
+            return;
+        }
+
+        try
+        {
+            direct.WriteTables(new ByteBuffer());
+        }
+        catch (Codecs.UnserializableException error)
+        {
+            throw new ArgumentException(error.Message, error);
+        }
+
+        _ = direct.Rows.Tree(RowVersion.FirstTable + Tables.Count - 1);
+        (Initial, Direct, Fields, Migrations) = (direct.Rows, null, fields, migrations);
+        _ = Own;
+    }
+
+    internal RowLayout LayoutOf(RowVersion rows) => rows.Layout ??= new(Own, rows.Catalog);
+
+    /// <exception cref="System.IO.InvalidDataException">This release cannot read them whole.</exception>
+    internal object FieldsOf(RowVersion rows) =>
+        rows.Fields ??= Fields.Read(rows.Tree(RowVersion.FieldTree).Find([]).Value, rows.Catalog.Fields, Migrations);
+}

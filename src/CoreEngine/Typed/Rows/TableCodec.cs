@@ -1,0 +1,104 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed.Codecs;
+
+namespace CoreEngine.Typed.Rows;
+
+/// <summary>Converts the keys and rows of one table. Thread-safe.</summary>
+/// <param name="name">The stored name.</param>
+internal abstract class TableCodec(RowSchema schema, string name, bool ignoresCase)
+{
+    internal RowSchema Schema => schema;
+
+    internal string Name => name;
+
+    internal bool IgnoresCase => ignoresCase;
+
+    /// <summary>Its position among the release's tables.</summary>
+    internal int Ordinal { get; } = schema.Tables.Count;
+
+    internal abstract StoredTable Describe(int migrations);
+
+    internal abstract TableWork CreateWork(RowTransaction transaction);
+}
+
+internal sealed class TableCodec<TKey, TRow>(
+    RowSchema schema, string name, bool ignoresCase, Codec<TKey> keys, Codec<TRow> rows)
+    : TableCodec(schema, name, ignoresCase)
+{
+    private readonly JsonNode _keyFormat = keys.DescribeOrder([]) ?? throw new InvalidOperationException(
+        $"The table '{name}' has keys of type {typeof(TKey).Name}, which have no exact order. Use a string, an integer, "
+        + "a Guid, a time or an enum, or a tuple or record of these.");
+
+    private readonly string _label = $"A row of the table '{name}'";
+    private bool? _mayMerge;
+
+    /// <summary>A row that was only read has not changed, and its copies are all alike.</summary>
+    internal bool IsImmutable { get; } = rows.IsImmutable([]);
+
+    internal Shape Shape => field ??= rows.Describe(new(JsonUse.State) { IsExact = true });
+
+    internal override StoredTable Describe(int migrations) =>
+        new(Name, _keyFormat.ToJsonString(), IgnoresCase, [new(migrations, Shape.ToBytes())]);
+
+    internal override TableWork CreateWork(RowTransaction transaction) => new TableWork<TKey, TRow>(this, transaction);
+
+    internal void WriteKey(KeyWriter writer, TKey key)
+    {
+        writer.Clear();
+        keys.WriteOrder(writer, key ?? throw new ArgumentNullException(nameof(key)));
+    }
+
+    /// <param name="orderBytes">The length of the key without its spelling.</param>
+    internal TKey ReadKey(ReadOnlySpan<byte> stored, out int orderBytes)
+    {
+        var reader = new KeyReader(stored, IgnoresCase);
+        TKey key = keys.ReadOrder(ref reader);
+        orderBytes = reader.Position;
+        return key;
+    }
+
+    /// <exception cref="InvalidDataException">This release cannot read the row whole.</exception>
+    internal TRow ReadRow(ReadOnlySpan<byte> stored, in TablePlace place, out bool isOwnShape)
+    {
+        var reader = new ByteReader(stored);
+        _ = reader.TryVarint(out ulong shape);
+        isOwnShape = (int)shape == place.Shape;
+        try
+        {
+            return rows.Read(isOwnShape ? reader.Rest : Adapt(reader.Rest, place.Shapes[shape]), JsonUse.State);
+        }
+        catch (JsonException error)
+        {
+            throw new InvalidDataException($"{_label} does not fit this release: {error.Message}", error);
+        }
+    }
+
+    /// <param name="seen">The mutable objects in the rows that the command has written so far.</param>
+    /// <exception cref="UnserializableException">The row cannot be stored.</exception>
+    internal void WriteRow(ArrayBufferWriter<byte> output, TRow row, int shape, Dictionary<object, bool> seen)
+    {
+        output.ResetWrittenCount();
+        output.Advance(Varint.Write(output.GetSpan(Varint.BytesMax), (ulong)shape));
+        JsonSink.WriteRow(output, rows, row, _label, seen);
+    }
+
+    /// <summary>A set or dictionary whose keys were changed in place is written, but could not be read.</summary>
+    /// <exception cref="InvalidDataException">That is the case.</exception>
+    internal void RequireReadable(ReadOnlySpan<byte> stored, in TablePlace place)
+    {
+        if (_mayMerge ??= Shape.Reachable().Keys.Any(static it => it.Kind is Shape.Map or Shape.Set))
+        {
+            _ = ReadRow(stored, place, out _);
+        }
+    }
+
+    private ReadOnlySpan<byte> Adapt(ReadOnlySpan<byte> json, StoredShape writer) =>
+        StateJson.Adapt(json, writer.Bytes, Shape, default, [], isConverted: false, isRewritten: false);
+}

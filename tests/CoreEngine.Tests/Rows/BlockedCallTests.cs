@@ -1,0 +1,59 @@
+// Goal: a command or query that does not return holds up nobody else for long.
+// Method: real threads, which the class's hook blocks. Nothing depends on how long a step takes.
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine.Tests.Rows;
+
+public sealed class BlockedCallTests
+{
+    [Fact]
+    public async Task An_endless_command_fails_and_its_thread_is_freed()
+    {
+        var ended = new TaskCompletionSource();
+        void Loop(string to)
+        {
+            try
+            {
+                while (to == "endless")
+                {
+                    Thread.Sleep(10);
+                }
+            }
+            finally
+            {
+                _ = to == "endless" && ended.TrySetResult();
+            }
+        }
+
+        await using RowCluster cluster = await RowCluster.StartAsync(() => new Bank(Loop), replicas: 1);
+        IGroup<Bank> bank = cluster[1].As<Bank>();
+        Task<CommandResult<Guid>> endless = bank.TransferAsync("house", "endless", 1).AsTask();
+        Task<CommandResult<Guid>> next = bank.TransferAsync("house", "ann", 100).AsTask();
+
+        Assert.Contains("did not return", (await endless).Error);
+        _ = (await next).EnsureSuccess();
+        Assert.Equal(["ann", "house"], (await bank.BalancesAsync()).Value!.Keys);
+        await ended.Task.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Fact]
+    public async Task Commands_pass_a_query_that_blocks()
+    {
+        using var entered = new SemaphoreSlim(0);
+        using var release = new SemaphoreSlim(0);
+        void Block(string to) => _ = to == "query" && entered.Release() >= 0 && release.Wait(TimeSpan.FromMinutes(1));
+        await using RowCluster cluster = await RowCluster.StartAsync(() => new Bank(Block), replicas: 1);
+        IGroup<Bank> bank = cluster[1].As<Bank>();
+        Task<QueryResult<long>> query = Task.Run(() => bank.MeddleAsync(adds: false).AsTask());
+        await entered.WaitAsync();
+
+        _ = (await bank.TransferAsync("house", "ann", 100)).EnsureSuccess();
+        Assert.Equal(100, (await bank.BalancesAsync()).Value!["ann"]);
+        Assert.False(query.IsCompleted);
+        _ = release.Release();
+        Assert.Equal(-1, (await query).Value);
+    }
+}

@@ -1,0 +1,62 @@
+// Goal: a tree is an ordered map, and a fork never sees a later change.
+// Method: seeded changes beside a SortedDictionary, with values from empty to larger than a page.
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed.Rows;
+using Xunit;
+
+namespace CoreEngine.Tests.Rows;
+
+public sealed class RowTreeTests
+{
+    [Theory]
+    [InlineData(1, 4, 40)]
+    [InlineData(2, 4, 9000)]
+    [InlineData(3, 3000, 10)]
+    public void Changes_and_forks_match_a_sorted_dictionary(int seed, int keyBytes, int valueBytesMax)
+    {
+        var random = new Random(seed);
+        (RowVersion rows, SortedDictionary<int, byte[]> model) = (new(), []);
+        List<(RowTree Tree, KeyValuePair<int, byte[]>[] Rows)> forks = [];
+        RowTree tree = rows.Tree(RowVersion.FirstTable);
+        byte[] KeyOf(int key) => [(byte)(key >> 8), (byte)(key & 0xFF), .. new byte[keyBytes]];
+        for (int step = 0; step < 20_000; step++)
+        {
+            int key = step < 500 ? step : random.Next(3000);
+            var changes = new ByteBuffer();
+            if (random.Next(10) < (step < 10_000 ? 2 : 9) && model.Remove(key))
+            {
+                RowChanges.Begin(changes, RowVersion.FirstTable, RowChange.Remove, KeyOf(key));
+            }
+            else if (step < 10_000 || random.Next(10) == 0)
+            {
+                byte[] value = random.GetItems<byte>([0, 0, 0, 1], 1 + random.Next(1 + random.Next(valueBytesMax)));
+                RowChanges.Put(changes, RowVersion.FirstTable, KeyOf(key), model.GetValueOrDefault(key), value);
+                model[key] = value;
+            }
+
+            rows.Apply(changes.Written);
+            if (step % 1999 == 0)
+            {
+                forks.Add((tree.Fork(), [.. model]));
+            }
+        }
+
+        foreach ((RowTree fork, KeyValuePair<int, byte[]>[] expected) in forks.Append((tree, [.. model])))
+        {
+            Assert.Equal(expected.Length, fork.Count);
+            (RowPlace up, RowPlace down) = (fork.From([]), fork.Last());
+            for (int at = 0; at < expected.Length; at++, up = fork.Next(up), down = fork.Previous(down))
+            {
+                Assert.True(up.Key.SequenceEqual(KeyOf(expected[at].Key)));
+                Assert.True(up.Value.SequenceEqual(expected[at].Value));
+                Assert.True(down.Key.SequenceEqual(KeyOf(expected[^(at + 1)].Key)));
+                Assert.Equal(up, fork.Find(up.Key[..2]));
+            }
+
+            Assert.False(up.Exists || down.Exists);
+        }
+    }
+}

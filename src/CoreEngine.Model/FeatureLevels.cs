@@ -6,8 +6,8 @@ namespace CoreEngine.Model;
 /// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
 /// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. Level 5
 /// checks the releases of typed state machines and allows larger key tables. Level 6 stores zones and grid quorums.
-/// Level 7 packs deleted documents' names. Level 8 adds a group's secret and logs steps of the clock. A build refuses
-/// to open a group whose level it does not support.
+/// Level 7 packs deleted documents' names. Level 8 adds a group's secret, steps of the clock and erasures. A build
+/// refuses to open a group whose level it does not support.
 /// </remarks>
 internal static class FeatureLevels
 {

@@ -9,6 +9,7 @@ using CoreEngine.Backup;
 using CoreEngine.Documents;
 using CoreEngine.Generated;
 using CoreEngine.Histories;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Shards;
 
@@ -42,6 +43,7 @@ public sealed partial class Engine : IAsyncDisposable
         var spares = SpareCopies.Start(host, host.Documents);
         Findings = new FindingList(host, host.Histories, spares, () => (Peers, FaultTolerance, DiskLatency));
         MemoryWatch.Start(host, Calls);
+        ErasureCalls.Serve(host, Calls);
     }
 
     /// <summary>The implementation, for tests and benchmarks.</summary>

@@ -10,6 +10,7 @@ using CoreEngine.Diagnostics;
 using CoreEngine.Feed;
 using CoreEngine.Idempotency;
 using CoreEngine.IO.Ring;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Modes;
@@ -392,6 +393,18 @@ public sealed partial class Group
         _runtime.Snapshots.Request(done);
         return new(done.Task.WaitAsync(cancellationToken));
     }
+
+    /// <summary>Removes from the files of every member whatever the state had lost before this call: the log up to now,
+    /// older snapshots, cached replies and the unused space of a SQLite file. It can be called on any replica.
+    /// </summary>
+    /// <param name="cancellationToken">Stops the wait, not the erasure.</param>
+    /// <returns>Committed once all members have finished. Unknown if one is down or blocked: the message names it, and
+    /// it erases as soon as it can. Refused with HotStuff, without snapshots, or if a member is too old.</returns>
+    /// <remarks>It rewrites the shard's log, so call it once for many deletions. Backups are not changed. The retry of
+    /// an earlier command does not run again, but its reply is lost.</remarks>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task<ReplicaChangeResult> EraseHistoryAsync(CancellationToken cancellationToken = default) =>
+        new HistoryErasure(this, cancellationToken).RunAsync();
 
     /// <summary>Returns a proof of a command and its outcome, which anyone can verify offline. It reveals no other
     /// command.</summary>

@@ -32,7 +32,7 @@ public sealed record ReplicaChange(IReadOnlyList<Peer> Add, IReadOnlyList<uint> 
         Add.Select(static it => $"add {it.Replica} at {it.EndPoint}").Concat(Remove.Select(id => $"remove {id}")));
 }
 
-/// <summary>The result of changing the cluster's machines, or of forced recovery.</summary>
+/// <summary>The result of changing the cluster's machines, of forced recovery or of an erasure.</summary>
 /// <param name="Outcome">Committed if it is complete, Refused if nothing changed, and Unknown if it has begun and has
 /// not finished.</param>
 /// <param name="Message">What was done, or the cause and the remedy.</param>

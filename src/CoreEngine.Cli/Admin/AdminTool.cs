@@ -45,7 +45,7 @@ internal static class AdminTool
             Plain("members", "Lists the cluster's members."),
             Plain("documents", "Shows the document's size, each peer's lag and which replica delays the stable cut."),
             Plain("abandon", "Stops the unfinished change of members that 'members' shows."),
-            transfer, Add(), Remove(), Replace(), Snapshot(), Rebuild(), ForceRecover(),
+            transfer, Add(), Remove(), Replace(), Snapshot(), EraseHistory(), Rebuild(), ForceRecover(),
             Proof(), Evidence(), RotateKey(),
             Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
             Plain("restart-signers", "HotStuff: votes to sign without the endorsement of previous keys that are lost."),
@@ -142,6 +142,14 @@ internal static class AdminTool
 
     private static Command Snapshot() =>
         Ask(new("snapshot", "Makes the replica write a snapshot and trim its log.") { GroupName }, GroupOf);
+
+    private static Command EraseHistory()
+    {
+        var group = Syntax.Option<string?>("--group", "The group's name. Required with a URL.");
+        return Ask(
+            new("erase-history", "Removes deleted data from every member's log and snapshots.") { group },
+            parsed => parsed.GetValue(group) is { } name ? [name] : []);
+    }
 
     private static Command Rebuild()
     {

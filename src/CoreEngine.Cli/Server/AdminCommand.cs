@@ -29,7 +29,7 @@ internal static class AdminCommand
         "ERR unknown subcommand or wrong arguments for 'ce.admin'; use STATUS, MEMBERS, DOCUMENTS, "
         + "TRANSFER [replica] [ms], ADD replica address [key], REMOVE replica, SNAPSHOT, FORCE-RECOVER "
         + "accept-data-loss, PROOF [index], OUTCOME [index], EVIDENCE, RELOAD-KEYS, ROTATE-KEY key, "
-        + "WITHDRAW, RESTART-SIGNERS, BACKUP, FEED, REPLACE old new address [key], ABANDON";
+        + "WITHDRAW, RESTART-SIGNERS, BACKUP, FEED, REPLACE old new address [key], ABANDON, ERASE-HISTORY";
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
@@ -89,6 +89,7 @@ internal static class AdminCommand
             string wait = engine.PendingReplicaChange is { } pending ? $" ({pending.Status})" : "";
             result = new(Outcome.Unknown, name == "SNAPSHOT"
                 ? "timed out; the snapshot is still being written"
+                : name == "ERASE-HISTORY" ? "timed out; each member logs HistoryErased once it has finished"
                 : $"the change has not finished{wait}; see 'admin members', or repeat the command to wait");
         }
 

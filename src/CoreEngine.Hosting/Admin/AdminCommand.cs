@@ -170,7 +170,8 @@ internal sealed class AdminCommand(
         ("REBUILD", [_]) => RebuildAsync(words),
         _ => Commands.TryStart(name, words) ?? throw new FormatException(
             "a hosted service has only: status, members, add ID ADDRESS..., remove ID..., replace OLD NEW ADDRESS, "
-            + "abandon, transfer ID MS [GROUP], snapshot [GROUP], rebuild GROUP, backup [stale], force-recover "
+            + "abandon, transfer ID MS [GROUP], snapshot [GROUP], erase-history GROUP, rebuild GROUP, "
+            + "backup [stale], force-recover "
             + "accept-data-loss, reload-keys, and with HotStuff a KEY after add or replace, rotate-key KEY, withdraw "
             + "and restart-signers. Its code exports proofs and evidence, with Group.GetProofAsync and Group.Evidence"),
     };

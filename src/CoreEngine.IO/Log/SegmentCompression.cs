@@ -102,6 +102,9 @@ internal sealed class SegmentCompression(SegmentedLog log)
     /// <summary>Whether a rename over the segment's file is in flight; it must not be deleted meanwhile.</summary>
     internal bool IsReplacing(ulong sequence) => _step == Step.Rename && _isInFlight && _segment.Sequence == sequence;
 
+    /// <summary>Whether the temporary file may hold pages from before an LSN.</summary>
+    internal bool IsCopyingBefore(ulong lsn) => _step != Step.Idle && _segment.Base < lsn;
+
     /// <summary>Advances by one step. Returns true if it made progress.</summary>
     internal bool Turn()
     {

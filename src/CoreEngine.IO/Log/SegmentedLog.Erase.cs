@@ -23,6 +23,16 @@ internal sealed partial class SegmentedLog
         }
     }
 
+    /// <summary>The LSN before which no file has a page any more; null while an erasure has not finished.</summary>
+    internal ulong? ErasedBefore =>
+        ErasingBefore == 0 && !HasErasedPages(_segments.Newest) && _dropped.Count == 0 && _spares.IsClean
+        && !Compression.IsCopyingBefore(_spares.ErasedBefore)
+            ? _spares.ErasedBefore
+            : null;
+
+    /// <summary>An erasure needs a new segment, for which the disk has no space.</summary>
+    internal bool LacksSpaceToErase => IsOutOfSpace || _spares.IsGrowthLimited || IsWriteBlocked;
+
     /// <summary>A finished batch is already sealed for its position in the newest segment.</summary>
     private bool IsErasureRollDue =>
         HasErasedPages(_segments.Newest) && !_isRolling && !Staging.IsFinished && _spares.HasCleanSpare;

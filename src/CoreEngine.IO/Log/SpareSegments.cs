@@ -113,6 +113,9 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>An erasure may take the first spare: it is clean, and the disk is expected to fit another.</summary>
     internal bool HasCleanSpare => MayGrow && _count >= wanted && !HasErasedPages();
 
+    /// <summary>No spare has an erased page, and no old file is waiting to be recycled or deleted.</summary>
+    internal bool IsClean => _used is null && _waiting is null && _step < Step.DiscardClose && !HasErasedPages();
+
     /// <summary>Whether another file can be recycled. On a full disk, only up to the wanted number.</summary>
     internal bool HasSpace => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
         < (IsOutOfSpace ? wanted : ReadyMax);

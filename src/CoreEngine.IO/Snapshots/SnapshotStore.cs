@@ -216,6 +216,33 @@ internal sealed class SnapshotStore : IDisposable
             .Any(name => SnapshotFormat.TryParse(name, out uint owner, out _) && owner == group);
     }
 
+    /// <summary>Deletes a group's snapshots before an index, including those that an earlier attempt left.</summary>
+    /// <returns>True once the directory has none, and no unfinished snapshot of the group.</returns>
+    internal bool TryDeleteBefore(uint group, ulong index)
+    {
+        if (Newest(group) is not { } newest || newest.Manifest.Index < index || IsWriting(group))
+        {
+            return false;
+        }
+
+        bool isClean = true;
+        foreach (string name in _ring.ListFiles())
+        {
+            if (SnapshotFormat.TryParse(name, out uint owner, out ulong at) && owner == group && at < index)
+            {
+                isClean = false;
+                _ = CorruptOf(group)?.Name == name && _corrupt.Remove(group);
+                if (name != _deleting && !_toDelete.Contains(name))
+                {
+                    _toDelete.Enqueue(name);
+                }
+            }
+        }
+
+        PumpDeletions();
+        return isClean;
+    }
+
     /// <summary>
     /// Protects a name from deletion until a new file is published under it or the claim is released.
     /// </summary>

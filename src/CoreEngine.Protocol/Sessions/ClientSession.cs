@@ -81,6 +81,9 @@ internal readonly record struct TakenSequence(
 
     internal bool Matches(in SessionEntry entry) => Checksum == entry.Checksum && Fingerprint == entry.Fingerprint;
 
+    internal TakenSequence WithoutReply() =>
+        this with { ReplyPosition = ReplyRing.NotKept, ReplyLength = 0, ReplyChecksum = 0 };
+
     internal TableDigest Hash(ulong owner)
     {
         ulong command = StateHash.Of(owner, Sequence, Index, Term, Checksum);

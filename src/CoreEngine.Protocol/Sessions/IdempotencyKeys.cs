@@ -189,6 +189,17 @@ internal sealed class IdempotencyKeys
         }
     }
 
+    internal void DropReplies()
+    {
+        for (int slot = 0; slot < Count; slot++)
+        {
+            TakenKey key = _keys[slot];
+            Replace(slot, key, key.Taken.WithoutReply());
+        }
+
+        Replies.Release((long)Replies.Tail);
+    }
+
     internal void GrowReplies(int scale)
     {
         if (scale <= ReplyScale)

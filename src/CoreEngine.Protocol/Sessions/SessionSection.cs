@@ -26,9 +26,11 @@ internal sealed class SessionSection
         (_isSigned, _keptAfter) = (table.IsSigned, repliesKeptAfter);
         uint version = _isSigned ? SessionTableCodec.SignedVersion : SessionTableCodec.Version;
         version |= table.Clock.IsRunning ? SessionTableCodec.HasClock : 0;
+        version |= table.ErasedAt != 0 ? SessionTableCodec.HasErasure : 0;
         Write(version | (uint)(table.Keys.Scale << 8) | (uint)(table.Keys.ReplyScale << 16), (uint)table.Count);
         Write((uint)_keys.Count, table.SweptAt);
         Write(table.Clock.IsRunning ? [table.Clock.LastMs, table.Clock.Term] : []);
+        Write(table.ErasedAt != 0 ? [table.ErasedAt] : []);
         Write(TailOf(_replies));
         for (int i = 0; i < table.Count; i++)
         {
@@ -95,7 +97,7 @@ internal sealed class SessionSection
         bool isHeld = ring.Holds(taken.ReplyPosition) && !(taken.Index <= _keptAfter);
         if (!isHeld && _keptAfter is not null)
         {
-            taken = taken with { ReplyPosition = ReplyRing.NotKept, ReplyLength = 0, ReplyChecksum = 0 };
+            taken = taken.WithoutReply();
         }
 
         WriteIfSigned(taken.Fingerprint);

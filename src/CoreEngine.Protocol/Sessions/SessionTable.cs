@@ -58,6 +58,9 @@ internal sealed class SessionTable
 
     internal KeyClock Clock { get; set; }
 
+    /// <summary>The index of the latest <see cref="SessionControl.Erase"/>; 0 if there was none.</summary>
+    internal ulong ErasedAt { get; set; }
+
     /// <summary>The number of open sessions.</summary>
     internal int Count => _ordered.Count;
 
@@ -331,6 +334,13 @@ internal sealed class SessionTable
             return Open(entry);
         }
 
+        if (identity.Control == SessionControl.Erase && entry.Signer == 0)
+        {
+            DropReplies();
+            ErasedAt = entry.Index;
+            return Verdict(SessionVerdict.Done, entry);
+        }
+
         if (!_sessions.TryGetValue(identity.Session, out ClientSession? session))
         {
             return Verdict(SessionVerdict.Expired, entry);
@@ -352,6 +362,24 @@ internal sealed class SessionTable
                 return Settle(session, entry);
             default:
                 return Verdict(SessionVerdict.Invalid, entry, session);
+        }
+    }
+
+    /// <summary>The outcomes stay, so a retry still does not run again.</summary>
+    private void DropReplies()
+    {
+        Keys.DropReplies();
+        foreach (ClientSession session in _ordered)
+        {
+            for (ulong slot = 0; slot < Limits.SessionWindow; slot++)
+            {
+                ref TakenSequence taken = ref session.At(slot);
+                if (taken.Sequence != 0)
+                {
+                    _digest += taken.WithoutReply().Hash(session.Id) - taken.Hash(session.Id);
+                    taken = taken.WithoutReply();
+                }
+            }
         }
     }
 

@@ -15,6 +15,9 @@ internal static class SessionTableCodec
     /// <summary>A bit beside the version: the header ends with the <see cref="KeyClock"/>.</summary>
     internal const uint HasClock = 0x80;
 
+    /// <summary>Another such bit: <see cref="SessionTable.ErasedAt"/> follows.</summary>
+    internal const uint HasErasure = 0x40;
+
     /// <summary>Writes the whole table. Call it only between batches.</summary>
     internal static void Write(SessionTable table, IBufferWriter<byte> target)
     {
@@ -62,13 +65,18 @@ internal static class SessionTableCodec
     private static bool TryReadHeader(ref Fields reader, SessionTable table, out int sessions, out int keys)
     {
         uint format = reader.U32();
-        (uint version, int scale, int replyScale) = (format & 0x7F, (int)((format >> 8) & 0xFF), (int)(format >> 16));
+        (uint version, int scale, int replyScale) = (format & 0x3F, (int)((format >> 8) & 0xFF), (int)(format >> 16));
         table.IsSigned = reader.IsSigned = version == SignedVersion;
         sessions = (int)uint.Min(reader.U32(), int.MaxValue);
         keys = (int)uint.Min(reader.U32(), int.MaxValue);
         table.SweptAt = reader.U32();
         bool hasClock = (format & HasClock) != 0;
         table.Clock = hasClock ? new(reader.U64(), reader.U64()) : default;
+        if (!TryReadErasure(ref reader, table, format))
+        {
+            return false;
+        }
+
         if (scale > KeyCapacity.ScaleMax || replyScale > scale || hasClock != table.Clock.IsRunning)
         {
             return false;
@@ -79,6 +87,9 @@ internal static class SessionTableCodec
         return (table.IsSigned || (version == Version && (scale > 0 || table.SweptAt == 0)))
             && sessions <= Limits.SessionsMax && keys <= table.Keys.Free;
     }
+
+    private static bool TryReadErasure(ref Fields reader, SessionTable table, uint format) =>
+        (format & HasErasure) == 0 || (table.ErasedAt = reader.U64()) != 0;
 
     private static bool TryReadSession(ref Fields reader, SessionTable table)
     {

@@ -34,6 +34,10 @@ internal enum SessionControl : byte
 
     /// <summary>For the clock of the idempotency keys. It names session 0, so older builds ignore it.</summary>
     Clock = 8,
+
+    /// <summary>Drops all cached replies, and makes each member erase the log up to this entry. Raft only, from feature
+    /// level 8. It names session 0.</summary>
+    Erase = 9,
 }
 
 /// <summary>Identifies an entry for deduplication, or holds a session table operation. 16 or 24 bytes.</summary>

@@ -61,6 +61,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         _sink = new SinkCaller(sink, _options);
         _events = new OutboxEvents(group.Name, _options.Logger);
         _monitor = new OutboxMonitor(_group, engine.Replica, _log.Source);
+        DeliveredEffects.ServeErasures(engine, group, _log);
         _run = Running.TryAdd(group, this) ? Task.Run(RunAsync) : throw new InvalidOperationException(
             $"Group '{group.Name}' already has a dispatcher on this replica. Dispose that one first.");
     }

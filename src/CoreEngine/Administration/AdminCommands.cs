@@ -18,7 +18,7 @@ namespace CoreEngine.Administration;
 internal sealed record AdminResult(Outcome Outcome, string Message, JsonObject? Figures = null);
 
 /// <summary>Parses and runs the commands that change a replica, whether they arrive over HTTP or RESP.</summary>
-/// <param name="waiting">Stops the wait for a change of machines.</param>
+/// <param name="waiting">Stops the wait for a change of machines, or for an erasure.</param>
 /// <param name="stopping">Stops every other wait.</param>
 internal sealed class AdminCommands(
     Engine engine, IProgress<string>? progress, CancellationToken waiting, CancellationToken stopping)
@@ -45,6 +45,9 @@ internal sealed class AdminCommands(
         ("RESTART-SIGNERS", []) => ForEachAsync(Select([]), RestartSignersAsync),
         ("TRANSFER", [var to, var ms, .. { Length: < 2 } group]) => TransferAsync(Number(to), Number(ms), group),
         ("SNAPSHOT", [] or [_]) => ForEachAsync(Select(words), SnapshotAsync),
+        ("ERASE-HISTORY", [_]) => EndAsync(Select(words)[0].EraseHistoryAsync(waiting)),
+        ("ERASE-HISTORY", []) => EndAsync(
+            (Only ?? throw new FormatException("name the group to erase with --group")).EraseHistoryAsync(waiting)),
         _ => null,
     };
 

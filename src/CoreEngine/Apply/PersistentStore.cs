@@ -77,7 +77,12 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     internal ulong ResumeIndex { get; private set; } = ulong.MaxValue;
 
     /// <summary>Whether <see cref="ApplyAsync"/> should run even without entries.</summary>
-    internal bool HasWork => (!IsOpen && !group.Options.OpensDatabaseLazily) || _isRestored;
+    internal bool HasWork => (!IsOpen && !group.Options.OpensDatabaseLazily) || _isRestored || HasChore;
+
+    /// <summary>Runs once, before the next batch. The shard's thread sets it while it is null.</summary>
+    internal Func<CancellationToken, Task>? Chore { get; set; }
+
+    private bool HasChore => Chore is not null && !_isPartlyRestored;
 
     /// <summary>Why the database cannot be used with this log, once a call has thrown for that reason.</summary>
     internal EngineFault? Fault { get; private set; }
@@ -108,6 +113,12 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         if (_isRestored)
         {
             await MarkAsync(_stored, isRestoring: false).ConfigureAwait(false);
+        }
+
+        if (HasChore)
+        {
+            (Func<CancellationToken, Task> chore, Chore) = (Chore!, null);
+            await chore(_stopped.Token).ConfigureAwait(false);
         }
 
         ReplyBuffer replies = memory.Replies;

@@ -82,6 +82,9 @@ internal sealed class SessionStage
     /// <summary>Null while the group has never had a session or key.</summary>
     internal IdempotencyKeys? Keys => _table?.Keys;
 
+    /// <inheritdoc cref="SessionTable.ErasedAt"/>
+    internal ulong ErasedAt => _table?.ErasedAt ?? 0;
+
     /// <summary>The number of open sessions.</summary>
     internal int Open => _table?.Count ?? 0;
 

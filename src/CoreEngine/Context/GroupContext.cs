@@ -145,6 +145,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Any thread. Names the command that a typed state machine is in, and how to get past it.</summary>
     internal Func<string?>? DescribeRunning { private get; set; }
 
+    /// <summary>Any thread. Null unless this replica has applied a request to erase the history.</summary>
+    internal ErasureState? Erasure { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Any thread. See <see cref="ClockCheck"/>.</summary>
     internal ClockFault ClockFault { get; set; }
 
@@ -215,6 +218,16 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
         {
             Problems = Problems.SetItem(kind, text);
             this.Report(kind, text);
+        }
+    }
+
+    /// <param name="index">That of the latest erasure that the state includes, or 0.</param>
+    internal void RecordErasure(ulong index)
+    {
+        if (index != 0 && index > (Erasure?.Requested ?? 0))
+        {
+            Erasure = (Erasure ?? new()) with { Requested = index };
+            shard.HasNewErasure = shard.TurnAgain = true;
         }
     }
 

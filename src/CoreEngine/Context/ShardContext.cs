@@ -87,6 +87,12 @@ internal sealed class ShardContext
     /// <summary>The callers whose results are ready. All are dispatched by the end of the turn.</summary>
     internal Completions Completions { get; }
 
+    /// <summary>Any thread. Null in a shard that belongs to no engine.</summary>
+    internal PeerCalls? PeerCalls { get; set; }
+
+    /// <summary>A group's <see cref="ErasureState.Requested"/> has risen.</summary>
+    internal bool HasNewErasure { get; set; }
+
     internal LoopCounters Counters { get; } = new();
 
     /// <summary>Any thread. Set before the first group opens; null in the simulator.</summary>

@@ -2,6 +2,7 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
+using CoreEngine.Maintenance;
 using CoreEngine.Recovery;
 using CoreEngine.Releases;
 
@@ -67,6 +68,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
             recovery.Delete(id);
             ReplayRecord.Delete(loop.Shard.Options, id);
             CommandMarker.Delete(loop.Shard.Options, id);
+            ErasureRecord.Delete(loop.Shard.Options, id);
             _lastLsn = loop.Shard.Log.StagedEnd;
             loop.Shard.Options.Report(LogEvent.GroupDeleted, $"group {id} is deleted on this replica");
         }

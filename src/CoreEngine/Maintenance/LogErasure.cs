@@ -20,6 +20,9 @@ internal sealed class LogErasure(EngineLoop loop)
     private long _periodNs;
     private long _nextAtNs;
 
+    /// <summary>No file has a page from before this LSN.</summary>
+    private ulong _erasedBefore;
+
     /// <summary>Requests that a group's entries up to an index leave the disk once they are trimmed.</summary>
     /// <param name="age">The documents' <see cref="SnapshotOptions.Age"/>, which may shorten the period.</param>
     /// <param name="forcesTrim">The group would keep them for lagging members, so it is snapshotted and trimmed.
@@ -63,6 +66,24 @@ internal sealed class LogErasure(EngineLoop loop)
         }
 
         return isDue;
+    }
+
+    /// <summary>Erases the log before an LSN without waiting a period. Call it until it returns true.</summary>
+    /// <remarks>An erasure that has begun finishes first, so later requests cannot delay it for ever.</remarks>
+    internal bool TryEraseBefore(ulong lsn)
+    {
+        SegmentedLog log = loop.Shard.Log;
+        if (log.ErasedBefore is { } erased)
+        {
+            _erasedBefore = erased;
+            if (erased < lsn && log.DurableEnd >= lsn)
+            {
+                log.Erase();
+                loop.Service<LogReclaimer>().Replan();
+            }
+        }
+
+        return _erasedBefore >= lsn;
     }
 
     private bool TakeIfTrimmed(Pending request)

@@ -9,7 +9,7 @@ namespace CoreEngine.Maintenance;
 /// <summary>Keeps a shard's disk use proportional to its live state, by releasing what pins the oldest segments.
 /// </summary>
 /// <remarks>Shard's thread only. It works in rounds: one after each new segment, when the disk fills up, and with
-/// backoff while groups remain due. It needs no deadline, because the loop turns at least once a second.</remarks>
+/// backoff while groups remain due. Rounds need no deadline: the loop turns at least once a second.</remarks>
 internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IShardService
 {
     private const int JobsMax = 8;
@@ -18,6 +18,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
 
     private readonly ReclaimPolicy _policy = new(loop);
     private readonly FullDisk _fullDisk = new(loop.Shard);
+    private readonly HistoryErasures _histories = new(loop);
     private readonly Queue<DueGroup> _due = new();
     private readonly List<ReclaimJob> _jobs = [];
 
@@ -31,10 +32,16 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
 
     internal LogErasure Erasure { get; } = new(loop);
 
+    public long NextDeadline => _histories.NextDeadline;
+
+    /// <summary>Some group's entries can be neither trimmed nor copied.</summary>
+    internal bool IsStuck => _reported.Count > 0;
+
     /// <summary>Runs before the turn's writes are staged.</summary>
     public void BeforeWrite()
     {
         _fullDisk.Turn();
+        _histories.Turn();
         if (Erasure.TryBegin())
         {
             Replan();

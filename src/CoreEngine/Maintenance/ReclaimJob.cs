@@ -153,15 +153,18 @@ internal sealed class ReclaimJob(
         group is { Suffix.BaseIndex: 1, Snapshots.Retention.Expired: 0 }
         && loop.Shard.Log is { IsFull: false, Corrupt.Count: 0 };
 
-    private bool TryMarkBase(LogSuffix suffix)
+    private bool TryMarkBase(LogSuffix suffix) =>
+        suffix.BaseIndex <= line.Trimmed || TryAppendTrim(loop.Shard.Log, line.Group, suffix);
+
+    internal static bool TryAppendTrim(SegmentedLog log, uint group, LogSuffix suffix)
     {
         ulong index = suffix.BaseIndex;
         Span<byte> marker = stackalloc byte[RecordHeader.Bytes];
-        RecordHeader.Seal(marker, 0, RecordType.Trim, 0, line.Group, index, suffix.TermAt(index));
-        return index <= line.Trimmed || loop.Shard.Log.TryAppend(marker);
+        RecordHeader.Seal(marker, 0, RecordType.Trim, 0, group, index, suffix.TermAt(index));
+        return log.TryAppend(marker);
     }
 
-    private static bool IsPersisting(GroupRuntime group) =>
+    internal static bool IsPersisting(GroupRuntime group) =>
         !group.Backlog.IsEmpty || (group.Schedule.IsActive && !group.Outputs.Persist.IsEmpty);
 
     /// <summary>In place of a corrupt entry, the log can return a truncated one with the same index.</summary>

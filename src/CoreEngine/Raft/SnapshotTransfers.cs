@@ -167,6 +167,14 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         _sending = [];
     }
 
+    public void AbortBefore(ulong index)
+    {
+        if (_receiving?.Identity.Index < index)
+        {
+            _receiving.Abort();
+        }
+    }
+
     public bool TryFastForward(in TrimCertificate proof) => core.TryFastForward(proof, group.Outputs);
 
     /// <summary>The members that rebuild their state and can use the newest snapshot, by member index.</summary>

@@ -127,6 +127,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     public void Applied(ReadOnlySpan<byte> records)
     {
         Retention?.Applied(records);
+        group.RecordErasure(applier.Sessions.ErasedAt);
         _schedule.Applied(records.Length, shard.Now);
     }
 
@@ -426,6 +427,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         applier.Restored(manifest.Index);
+        group.RecordErasure(applier.Sessions.ErasedAt);
         Retention?.Restored(ended.File);
         OutcomeTrailer.Restore(applier, ended.File);
         return true;

@@ -24,6 +24,11 @@ internal interface ISnapshotTransfer
     /// <summary>Aborts all transfers.</summary>
     void Stop();
 
+    /// <summary>Aborts the download of a snapshot before an index, which its sender may have abandoned.</summary>
+    void AbortBefore(ulong index)
+    {
+    }
+
     /// <summary>Commits up to a received snapshot if the log holds its last entry.</summary>
     /// <returns>False if the state machine must be restored from the snapshot.</returns>
     bool TryFastForward(in TrimCertificate proof);

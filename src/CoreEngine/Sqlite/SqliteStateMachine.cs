@@ -16,7 +16,7 @@ namespace CoreEngine;
 /// snapshots.</summary>
 /// <remarks>The application provides the driver, such as Microsoft.Data.Sqlite. Each replica and group needs its own
 /// file, which nothing else may write. Dispose the state machine after the engine.</remarks>
-public abstract class SqliteStateMachine<TCommand, TReply>
+public abstract partial class SqliteStateMachine<TCommand, TReply>
     : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews
 {
     private const long Unused = SchemaRandomness.Unused;

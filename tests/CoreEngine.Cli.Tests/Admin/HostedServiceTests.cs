@@ -43,6 +43,8 @@ public sealed class HostedServiceTests : IDisposable
             string[] at = [.. At(app), "--tls-trust", _files.Sub("cert"), "--tls-name", "shop.test"];
             await ExpectAsync(0, @"(?m)^groups .*name=sum\\u001b\[2J .*role=Leader", ["admin", "status", .. at]);
             await ExpectAsync(0, @"bytes at index", ["admin", "snapshot", "--group", Name, .. at]);
+            await ExpectAsync(2, "with --group", ["admin", "erase-history", .. at]);
+            await ExpectAsync(0, "every member has erased", ["admin", "erase-history", "--group", Name, .. at]);
             await ExpectAsync(2, "TLS handshake", ["admin", "status", .. at[..^2]]);
             await ExpectAsync(2, "a hosted service has only", ["admin", "evidence", .. at]);
             await ExpectAsync(1, "^{\"error\":\"refused\"", ["admin", "rebuild", "--group", Name, "--json", .. at]);

@@ -44,6 +44,8 @@ public sealed class MembersTests : IDisposable
         JsonElement status = await AdminCalls.AdminAsync(joiner, "status");
         Assert.InRange(index, added.GetProperty("epoch").GetUInt64(), status.GetProperty("applied").GetUInt64());
         Assert.True(taken.GetProperty("bytes").GetInt64() > 0);
+        JsonElement erased = await AdminCalls.AdminAsync(joiner, "erase-history");
+        Assert.StartsWith("every member has", erased.GetProperty("result").GetString(), StringComparison.Ordinal);
 
         await AdminCalls.AdminAsync(joiner, "remove", "4");
         await AdminCalls.VotersAsync(asked, 1, 2, 3);

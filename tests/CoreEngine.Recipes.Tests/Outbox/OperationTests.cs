@@ -20,6 +20,30 @@ public class OperationTests
     private static DelegateSink Rejecting => new(_ => new(DeliveryStatus.Rejected, "no such address"));
 
     [SimulatedFact]
+    public async Task An_erasure_drops_delivered_effects_and_keeps_pending_ones()
+    {
+        using var database = new MailDatabase();
+        await using OutboxCluster cluster = await StartAsync(3);
+        cluster.Dispatch(database.CreateSink(cluster.Id));
+        await cluster.SendAsync("a-delivered");
+        Assert.Equal(1, (await cluster.DrainAsync()).RetainedEffects);
+        await Task.WhenAll(cluster.Dispatchers.Values.Select(static it => it.DisposeAsync().AsTask()));
+        await cluster.SendAsync("b-pending");
+
+        _ = (await cluster.Groups[2].Group.EraseHistoryAsync()).EnsureSuccess();
+
+        foreach (IGroup<IOutboxMachine> group in cluster.Groups.Values)
+        {
+            byte[]? backlog = (await group.QueryAsync(static it => it.Backlog.ToBytes())).Value;
+            Assert.Equal(-1, backlog.AsSpan().IndexOf("a-delivered"u8));
+        }
+
+        cluster.Dispatch(database.CreateSink(cluster.Id));
+        _ = await cluster.DrainAsync();
+        Assert.Equal(["a-delivered", "b-pending"], database.Texts);
+    }
+
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_follower_purges_a_full_backlog_of_one_key_without_sending_it()
     {

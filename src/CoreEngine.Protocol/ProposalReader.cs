@@ -30,8 +30,8 @@ internal readonly ref struct Proposal(
 /// <summary>Reads a batch of proposals without copying, from a proposal queue or a Forward message.</summary>
 /// <remarks>
 /// Layout, little endian, 8-byte aligned: <c>u32 payloadLength | u32 originReplica | u32 originBootId | u8 published |
-/// u8 kind | u8 level below quorum | u8 executed | u64 correlation | payload | padding</c>. Only the queue uses the byte
-/// <c>published</c>. The kind holds <see cref="EntryFlags"/>; with a session or key flag, the payload begins with an
+/// u8 kind | u8 level below quorum | u8 executed | u64 correlation | payload | padding</c>. Only the queue uses the
+/// byte <c>published</c>. The kind holds <see cref="EntryFlags"/>; with a session or key, the payload begins with an
 /// <see cref="EntryIdentity"/>.
 /// </remarks>
 internal ref struct ProposalReader(ReadOnlySpan<byte> batch)

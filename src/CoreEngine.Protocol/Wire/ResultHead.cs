@@ -45,5 +45,6 @@ internal readonly record struct ResultHead(ResultKind Kind, ulong Basis)
 
     /// <summary>Whether the entry may take effect after so many transactions. Once there has been one, a command that
     /// no leader has run comes from a release that is about to pause.</summary>
-    internal bool Follows(ulong position) => IsTransaction ? Basis == position : Kind != ResultKind.None || position == 0;
+    internal bool Follows(ulong position) =>
+        IsTransaction ? Basis == position : Kind != ResultKind.None || position == 0;
 }

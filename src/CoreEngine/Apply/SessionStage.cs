@@ -257,7 +257,8 @@ internal sealed class SessionStage
 
         var head = ResultHead.Read(EntryCodec.ResultOf(record), out _);
         bool follows = head.Follows(_position);
-        bool isNew = (follows && kind == EntryFlags.None) || Take(header, record, head, follows) == SessionVerdict.Fresh;
+        bool isNew =
+            (follows && kind == EntryFlags.None) || Take(header, record, head, follows) == SessionVerdict.Fresh;
         _position += isNew && head.IsTransaction ? 1UL : 0;
         HasSuperseded |= !isNew && head.IsTransaction;
         return isNew;

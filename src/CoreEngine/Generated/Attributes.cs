@@ -47,9 +47,11 @@ public sealed class ReplicatedAttribute : Attribute
     public bool UndoesAssignments { get; set; }
 }
 
-/// <summary>Marks a method that changes the state. It runs on every replica, in the order of the log.</summary>
-/// <remarks>It may take a <see cref="CommandContext"/>. To fail one call, it throws
-/// <see cref="CommandRejectedException"/> before any change. Any other exception stops the group.</remarks>
+/// <summary>Marks a method that changes the state. It runs at the leader, and takes effect whole or not at all.
+/// </summary>
+/// <remarks>It may take a <see cref="CommandContext"/>. An exception fails only its call. In a class with
+/// <see cref="ReplicatedAttribute.Deterministic"/> it runs on every replica instead, and must throw only
+/// <see cref="CommandRejectedException"/>, before any change.</remarks>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class CommandAttribute : Attribute
 {

@@ -48,7 +48,8 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
     /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.StateMigrations"/>
     protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
 
-    private protected override bool HasRestoredOwnLayout => RowState is { HasBegun: true } || _snapshots.HasReadOwnLayout;
+    private protected override bool HasRestoredOwnLayout =>
+        RowState is { HasBegun: true } || _snapshots.HasReadOwnLayout;
 
     void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies) => ApplyAll(batch, ref replies, _apply);
 

@@ -104,9 +104,7 @@ internal sealed class Executions(
     /// <summary>Starts the next job, if there is work and the rows and the session table can be read.</summary>
     internal bool TryStart()
     {
-        bool isOwed = rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion : rows.Laggard == 0;
-        if (_hasJob || (_queue.IsEmpty && !(isOwed && _watchdog.MayPrepare)) || !IsOn || !IsReadable()
-            || Obstacle().Code != RefusalCode.None)
+        if (_hasJob || !IsOn || !IsReadable() || !HasWork() || Obstacle().Code != RefusalCode.None)
         {
             return false;
         }
@@ -156,6 +154,9 @@ internal sealed class Executions(
     }
 
     private int WantedVersion => _watchdog.MayPrepare ? GroupReleases.Of(group)!.ActiveVersion : 0;
+
+    private bool HasWork() => !_queue.IsEmpty || (_watchdog.MayPrepare
+        && (rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion : rows.Laggard == 0));
 
     private bool IsReadable() => group.Applier is { IsIdle: true, HasMore: false } && !group.Snapshots.HoldsApply
         && group.Fault is null;
@@ -248,8 +249,9 @@ internal sealed class Executions(
         _done.Bytes = job.Output.Length - output.Left;
         (_lastIndex, _activeNs) = (accepted > 0 ? group.Suffix.LastIndex : _lastIndex, shard.Now);
         _lastPosition = job.Executor?.Position ?? 0;
-        for (; _done.Calls < job.Ran && job.Calls[_done.Calls] is var call && call.OutputEnd <= _done.Bytes; _done.Calls++)
+        while (_done.Calls < job.Ran && job.Calls[_done.Calls].OutputEnd <= _done.Bytes)
         {
+            PlannedCall call = job.Calls[_done.Calls++];
             Record(call, call.Refusal.Code == RefusalCode.None ? _lastIndex : 0);
             _queue.Remove(call.Proposal.Length, call.Refusal);
         }

@@ -68,7 +68,8 @@ internal sealed class RepeatForecast(SessionStage sessions)
         }
     }
 
-    internal bool IsBusy(ulong session) => _pending.Keys.Any(it => it.Kind == EntryFlags.Session && it.First == session);
+    internal bool IsBusy(ulong session) =>
+        _pending.Keys.Any(it => it.Kind == EntryFlags.Session && it.First == session);
 
     private static Identity? IdentityOf(in EntryIdentity identity) => identity switch
     {

@@ -67,6 +67,9 @@ internal sealed class ReleaseNegotiation(
     /// <summary>The highest version that this replica lets the group enter.</summary>
     internal int Version => _own.Version;
 
+    /// <summary>The leader is about to write the first transaction, after which only it runs OnVersionRaised.</summary>
+    private bool IsBeginning => _rows is { HasBegun: false, Laggard: 0 };
+
     private bool NeedsSecret => _lacksSecret && acceptsSecret();
 
     /// <inheritdoc cref="Release.Build"/>
@@ -106,11 +109,6 @@ internal sealed class ReleaseNegotiation(
     /// <param name="hasData">Whether the group has had a command.</param>
     internal void Step(ReleaseLedger ledger, bool hasData)
     {
-        if (_rows is not null && _own.Rows is [] && group.Configuration.Level >= FeatureLevels.Secrets)
-        {
-            (_own, IsAnnounced) = (_own with { Rows = _rows.Schema.Own.ToBytes() }, false);
-        }
-
         if (_isChanged || _configuration != group.Configuration)
         {
             ReadMembers(ledger);
@@ -121,8 +119,7 @@ internal sealed class ReleaseNegotiation(
             Announce(ledger, _announceAfter);
         }
 
-        bool isSettled = IsAnnounced && !RetireFormer() && Advance(ledger, hasData)
-            && !(_rows is { HasBegun: true } && _rows.Version < ledger.Version);
+        bool isSettled = IsAnnounced && !RetireFormer() && Advance(ledger, hasData);
         if (gate.IsOpen)
         {
             return;
@@ -198,6 +195,11 @@ internal sealed class ReleaseNegotiation(
     private void ReadMembers(ReleaseLedger ledger)
     {
         (_configuration, _isChanged) = (group.Configuration, false);
+        if (_rows is not null && _own.Rows is [] && _configuration.Level >= FeatureLevels.Secrets)
+        {
+            (_own, IsAnnounced) = (_own with { Rows = _rows.Schema.Own.ToBytes() }, false);
+        }
+
         Members =
         [
             .. from member in _configuration.Members.ToArray()
@@ -220,8 +222,8 @@ internal sealed class ReleaseNegotiation(
     }
 
     /// <inheritdoc cref="RowMachine.Laggard"/>
-    private uint? FindLaggard(ReleaseLedger ledger) => ledger.Secret is null || !Members.All(it => ledger.Find(it) is not null)
-        ? null
+    private uint? FindLaggard(ReleaseLedger ledger) =>
+        ledger.Secret is null || !Members.All(it => ledger.Find(it) is not null) ? null
         : Members.FirstOrDefault(it => ledger.Find(it)!.Release is { Rows: [] } other && other.Build != _own.Build);
 
     private void TrackStarts(LedgerMember[] known)
@@ -237,7 +239,8 @@ internal sealed class ReleaseNegotiation(
 
     private void Announce(ReleaseLedger ledger, ulong after)
     {
-        if (outbox.IsDue(ReleaseAction.Announce, (4 * after) + (_own.Rows is [] ? 0 : 2UL) + (ledger.IsStrict ? 1UL : 0)))
+        ulong key = (4 * after) + (_own.Rows is [] ? 0 : 2UL) + (ledger.IsStrict ? 1UL : 0);
+        if (outbox.IsDue(ReleaseAction.Announce, key))
         {
             outbox.Propose(new(ReleaseAction.Announce, _shard.Replica) { Release = _own });
         }
@@ -264,15 +267,9 @@ internal sealed class ReleaseNegotiation(
     /// <returns>True if nothing more is expected to change.</returns>
     private bool Advance(ReleaseLedger ledger, bool hasData)
     {
-        // The leader is about to write the first transaction, after which only it runs OnVersionRaised.
-        if (_rows is { HasBegun: false, Laggard: 0 })
-        {
-            return false;
-        }
-
         if (!IsAdvancing(ledger, hasData))
         {
-            return ledger.IsStrict && _commonVersion >= 0 && !ConfirmVersion(ledger);
+            return ledger.IsStrict && _commonVersion >= 0 && !ConfirmVersion(ledger) && !AwaitsMigration(ledger);
         }
 
         if (!ledger.IsStrict && outbox.IsDue(ReleaseAction.Activate, 0))
@@ -284,13 +281,16 @@ internal sealed class ReleaseNegotiation(
             // Before the version rises, because a migration may draw random values.
             ProposeSecret();
         }
-        else if (ledger.IsStrict && outbox.IsDue(ReleaseAction.Raise, ledger.RaisedAt))
+        else if (ledger.IsStrict && !IsBeginning && outbox.IsDue(ReleaseAction.Raise, ledger.RaisedAt))
         {
             outbox.Propose(new(ReleaseAction.Raise, _shard.Replica, ledger.RaisedAt, _commonVersion));
         }
 
         return false;
     }
+
+    private bool AwaitsMigration(ReleaseLedger ledger) =>
+        IsBeginning || (_rows is { HasBegun: true } && _rows.Version < ledger.Version);
 
     /// <summary>Each member proposes its own, and the first in the log counts.</summary>
     private void ProposeSecret()

@@ -23,7 +23,8 @@ public sealed class TableTests
         AssertOrder(_keyed.Numbers, [0, 1, -1, 255, 256, -256, -257, long.MinValue, long.MaxValue, 1L << 40]);
         AssertOrder<UInt128>(_keyed.Wide, [0, 1, 255, ulong.MaxValue, UInt128.MaxValue]);
         AssertOrder(_keyed.Prices, [0m, 1.50m, 1.49999m, -0.001m, -7m, decimal.MaxValue, decimal.MinValue, 1e-28m]);
-        AssertOrder(_keyed.Ids, [Guid.Empty, Guid.AllBitsSet, new(int.MinValue, 0, 0, new byte[8]), new(1, -1, 0, new byte[8])]);
+        byte[] rest = new byte[8];
+        AssertOrder(_keyed.Ids, [Guid.Empty, Guid.AllBitsSet, new(int.MinValue, 0, 0, rest), new(1, -1, 0, rest)]);
         var noon = new DateTimeOffset(2030, 1, 1, 12, 0, 0, TimeSpan.FromHours(-5));
         AssertOrder(_keyed.Times, [noon, noon.AddHours(-1).ToOffset(new(5, 45, 0)), DateTimeOffset.MaxValue]);
         AssertOrder(_keyed.Pairs, [(DayOfWeek.Friday, null), (DayOfWeek.Friday, -1), (DayOfWeek.Monday, 7)]);

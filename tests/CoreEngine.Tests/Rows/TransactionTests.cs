@@ -85,7 +85,8 @@ public sealed class TransactionTests
 
         // The table forgets an expired key only at its next entry, after the leader has taken it for a repeat.
         await Ambient.Delay(TimeSpan.FromSeconds(90));
-        Assert.NotEqual(results[0].Reply, (await cluster[1].As<Bank>().TransferAsync("house", "c0", 1, KeyOf(0))).Reply);
+        CommandResult<Guid> later = await cluster[1].As<Bank>().TransferAsync("house", "c0", 1, KeyOf(0));
+        Assert.NotEqual(results[0].Reply, later.Reply);
         Assert.Equal(11, runs.Count);
     }
 

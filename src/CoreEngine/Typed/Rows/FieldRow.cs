@@ -41,12 +41,13 @@ internal sealed class FieldRow<TMachine>(FieldState<TMachine> state, ObjectCodec
 
     public byte[] Shape => state.ShapeBytes(isExact: true);
 
-    public object Read(ReadOnlySpan<byte> json, StoredShape shape, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations) =>
+    public object Read(
+        ReadOnlySpan<byte> json, StoredShape shape, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations) =>
         shape.Migrations <= migrations.Count
-            ? state.Read(json, shape.Bytes, shape.Migrations == migrations.Count ? [] : [.. migrations.Skip(shape.Migrations)])
+            ? state.Read(json, shape.Bytes, [.. migrations.Skip(shape.Migrations)])
             : throw new InvalidDataException(
-                $"The state has had {shape.Migrations} state migrations, and this release has {migrations.Count}. Run a "
-                + "release that has them all, and never remove one from StateMigrations.");
+                $"The state has had {shape.Migrations} state migrations, and this release has {migrations.Count}. Run "
+                + "a release that has them all, and never remove one from StateMigrations.");
 
     public void Load(object holder, object instance)
     {

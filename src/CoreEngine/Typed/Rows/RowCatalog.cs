@@ -44,8 +44,10 @@ internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[]
         foreach (ref StoredTable table in tables.AsSpan())
         {
             table = new(
-                Encoding.UTF8.GetString(reader.Bytes(bytes.Length)), Encoding.UTF8.GetString(reader.Bytes(bytes.Length)),
-                reader.Flag(), new StoredShape[reader.Number((ulong)bytes.Length)]);
+                Encoding.UTF8.GetString(reader.Bytes(bytes.Length)),
+                Encoding.UTF8.GetString(reader.Bytes(bytes.Length)),
+                reader.Flag(),
+                new StoredShape[reader.Number((ulong)bytes.Length)]);
             foreach (ref StoredShape shape in table.Shapes.AsSpan())
             {
                 shape = StoredShape.Read(ref reader);

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Apply;
 using CoreEngine.IO;
@@ -129,7 +130,7 @@ internal sealed class RowExecutor
         object fields = _schema.FieldsOf(_rows);
         _rows.PutOnly(RowVersion.CatalogTree, layout.Complete().ToBytes(), _changes);
         var json = new ArrayBufferWriter<byte>();
-        _ = _schema.Fields.Write(fields, json, new(System.Collections.Generic.ReferenceEqualityComparer.Instance));
+        _ = _schema.Fields.Write(fields, json, new(ReferenceEqualityComparer.Instance));
         _rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, _changes);
         (int start, TablePlace[] places) = (_changes.Length, _schema.LayoutOf(_rows).Tables);
         foreach (TableCodec table in _schema.Tables.Where(it => layout.Tables[it.Ordinal].Tree < 0))
@@ -185,8 +186,13 @@ internal sealed class RowExecutor
     /// <summary>The fields come last, because only the tables can be rolled back.</summary>
     private void WriteChanges(object fields)
     {
-        BeginChanges(_reply.WrittenCount <= Limits.ReplyBytesMax ? _reply.WrittenSpan : throw new UnserializableException(
-            $"The reply exceeds {Limits.ReplyBytesMax - 1} bytes. Return less, and read the rest with a query."));
+        if (_reply.WrittenCount > Limits.ReplyBytesMax)
+        {
+            throw new UnserializableException(
+                $"The reply exceeds {Limits.ReplyBytesMax - 1} bytes. Return less, and read the rest with a query.");
+        }
+
+        BeginChanges(_reply.WrittenSpan);
         _transaction.WriteTables(_changes);
         if (_schema.Fields.IsUnchanged(fields, _instance))
         {

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers.Binary;
 using System.Numerics;
 using System.Text.Json.Nodes;
 
@@ -103,7 +104,7 @@ internal static class RowKeys
                 break;
             case DateTimeOffset time:
                 key.Number(time.UtcTicks);
-                key.Spelling.Raw([(byte)(time.TotalOffsetMinutes & 0xFF), (byte)((time.TotalOffsetMinutes >> 8) & 0xFF)]);
+                BinaryPrimitives.WriteInt16LittleEndian(key.Spelling.Take(2), (short)time.TotalOffsetMinutes);
                 break;
             case decimal number:
                 key.Number(MantissaOf(number) * BigInteger.Pow(10, DecimalScaleMax - number.Scale));

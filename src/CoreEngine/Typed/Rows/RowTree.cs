@@ -40,7 +40,8 @@ internal sealed class RowTree
     }
 
     /// <summary>Takes the rows of another tree, or none.</summary>
-    internal void Reset(RowTree? rows = null) => (Root, Count, Stamp) = (rows?.Fork().Root, rows?.Count ?? 0, Stamp + 1);
+    internal void Reset(RowTree? rows = null) =>
+        (Root, Count, Stamp) = (rows?.Fork().Root, rows?.Count ?? 0, Stamp + 1);
 
     /// <summary>The first row whose key starts with these bytes.</summary>
     internal RowPlace Find(ReadOnlySpan<byte> prefix) =>

@@ -162,7 +162,8 @@ internal static class RowChanges
     {
         const int Block = 64;
         (int length, int most) = (0, int.Min(left.Length, right.Length));
-        while (length + Block <= most && left[^(length + Block)..^length].SequenceEqual(right[^(length + Block)..^length]))
+        while (length + Block <= most
+            && left[^(length + Block)..^length].SequenceEqual(right[^(length + Block)..^length]))
         {
             length += Block;
         }

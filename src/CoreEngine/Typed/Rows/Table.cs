@@ -62,7 +62,7 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
         get
         {
             RowSchema schema = _codec?.Schema ?? throw new InvalidOperationException(
-                "A Table must be a read-only field of a [Replicated] class, and be created in that field's initializer.");
+                "A Table must be a read-only field of a [Replicated] class, and be created in its initializer.");
             RowTransaction? transaction = RowTransaction.Current;
             transaction = transaction?.Schema == schema ? transaction : schema.Direct;
             return (TableWork<TKey, TRow>?)transaction?.Open(_codec) ?? throw new InvalidOperationException(

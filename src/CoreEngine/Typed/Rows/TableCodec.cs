@@ -33,8 +33,8 @@ internal sealed class TableCodec<TKey, TRow>(
     : TableCodec(schema, name, ignoresCase)
 {
     private readonly JsonNode _keyFormat = keys.DescribeOrder([]) ?? throw new InvalidOperationException(
-        $"The table '{name}' has keys of type {typeof(TKey).Name}, which have no exact order. Use a string, an integer, "
-        + "a Guid, a time or an enum, or a tuple or record of these.");
+        $"The table '{name}' has keys of type {typeof(TKey).Name}, which have no exact order. Use a string, an "
+        + "integer, a Guid, a time or an enum, or a tuple or record of these.");
 
     private readonly string _label = $"A row of the table '{name}'";
     private bool? _mayMerge;

@@ -5,7 +5,7 @@ sealed record Post(string Author, string Text);
 /// <summary>The 20 latest posts, newest first.</summary>
 /// <remarks>The empty stored names and the nullable parameters keep the data of version 0.6 readable. A new class needs
 /// neither.</remarks>
-[Replicated(Deterministic = true)]
+[Replicated]
 sealed partial class Board
 {
     [StoredAs("")]

@@ -40,6 +40,9 @@ public sealed class PersistentBatch
     /// <summary>Set if the batch raises the application version. It then has no commands.</summary>
     internal VersionRise? Rise { get; init; }
 
+    /// <summary>Set if the group must vote on the results before they are committed.</summary>
+    internal HeldTransaction? Held { get; init; }
+
     /// <summary>Whether a record was created after the last reply.</summary>
     internal bool IsRecorded { get; private set; }
 

@@ -49,9 +49,9 @@ public class SqliteMachineTests
         Assert.Equal("1|4|5", (await sql.QueryAsync(static machine => machine.Run("SELECT n FROM t"))).Value);
         Assert.Equal((1, digest), (sql.Machine.Calls, sql.Machine.StateDigest));
 
-        _ = await sql.ProposeAsync("INSERT INTO t VALUES (6); SELECT * FROM missing");
-        Assert.NotNull(await sql.Group.Stopped);
-        Assert.Equal("1|4|5", sql.Machine.Run("SELECT n FROM t"));
+        CommandResult<string> failed = await sql.ProposeAsync("INSERT INTO t VALUES (6); SELECT * FROM missing");
+        Assert.True(failed.IsRejectedWith<SqliteException>());
+        Assert.Equal("1|4|5", (await sql.QueryAsync(static machine => machine.Run("SELECT n FROM t"))).Value);
     }
 
     [SimulatedTheory]

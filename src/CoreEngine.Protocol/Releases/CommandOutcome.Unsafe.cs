@@ -38,6 +38,8 @@ internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fi
     /// <summary>A replica keeps the outcomes of this many entries.</summary>
     internal const int Window = 2048;
 
+    internal bool IsRejection => Reply == Fingerprint.Rejection;
+
     private ulong Entry => Seal ^ Mix(Reply.Bits, State.Bits);
 
     internal static CommandOutcome Of(ulong index, ulong stamp, Fingerprint reply, Fingerprint state) =>
@@ -55,9 +57,11 @@ internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fi
 
     internal bool IsOf(ulong index, ulong stamp) => Entry == Mix(index, stamp);
 
+    internal bool HasEntryOf(CommandOutcome other) => this != default && Entry == other.Entry;
+
     /// <summary>Equal whole states outweigh the replies, which may then be worded differently.</summary>
     internal bool DiffersFrom(CommandOutcome other) => this != other && Entry == other.Entry
-        && ((Reply == Fingerprint.Rejection) != (other.Reply == Fingerprint.Rejection)
+        && (IsRejection != other.IsRejection
             || State.DiffersFrom(other.State)
             || (Reply.DiffersFrom(other.Reply) && !(State.IsWholeState && State == other.State)));
 

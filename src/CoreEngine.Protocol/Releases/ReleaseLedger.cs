@@ -204,6 +204,9 @@ internal sealed class ReleaseLedger
     /// <summary>Leaves the version as it is, and outdates the other entries that would raise it.</summary>
     internal void SkipRaise(ulong index) => RaisedAt = index;
 
+    /// <summary>The entry that was executed last has failed to raise the version, on every replica.</summary>
+    internal void UndoRaise(int previousVersion) => Version = previousVersion;
+
     /// <summary>Returns the snapshot section, which is identical on all replicas and empty before strict mode.
     /// </summary>
     internal ReadOnlyMemory<byte> Capture()

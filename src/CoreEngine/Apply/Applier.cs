@@ -1,11 +1,11 @@
 using System;
 using System.Threading;
-using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
+using CoreEngine.Protocol.Releases;
 using CoreEngine.Reads;
 using CoreEngine.Storage;
 
@@ -16,7 +16,7 @@ namespace CoreEngine.Apply;
 /// An inline-safe state machine runs on the shard's thread and reads the entries in place. Any other runs on a worker
 /// with a copy of the batch, one job at a time, so it never sees two threads.
 /// </remarks>
-internal sealed class Applier(
+internal sealed partial class Applier(
     ShardContext shard,
     GroupContext group,
     GroupProposals proposals,
@@ -174,7 +174,7 @@ internal sealed class Applier(
         _inside = shard;
         if (Store is not null)
         {
-            _ = ExecuteAsync(Store);
+            ExecuteOrResume(Store);
             _inside = null;
             return;
         }
@@ -206,24 +206,6 @@ internal sealed class Applier(
         Completer.EndUnknown(index);
     }
 
-    private async Task ExecuteAsync(PersistentStore store)
-    {
-        try
-        {
-            _queries?.Run();
-            ReadOnlyMemory<byte> records = _memory!.Copy.AsMemory(0, _copyLength);
-            await store.ApplyAsync(records, Sessions, _progress, _memory).ConfigureAwait(false);
-            Executed(records.Span);
-        }
-        catch (Exception error)
-        {
-            // Application code: only this group stops.
-            _error = error;
-        }
-
-        EndJob();
-    }
-
     private void EndJob()
     {
         shard.Calls.End(this);
@@ -249,7 +231,7 @@ internal sealed class Applier(
 
     private void RefuseReadsIfStalled()
     {
-        if (_stall.Tick(isBusy: IsRunning || Snapshots.HoldsApply))
+        if (_stall.Tick(isBusy: BlocksQueries))
         {
             group.Report(LogEvent.ApplicationBlocked, group.WithRunning($"{BusyRefusal()}"));
 
@@ -326,7 +308,7 @@ internal sealed class Applier(
         }
 
         bool any = state == Done && FinishJob();
-        if (IsHalted || _isHeld)
+        if (IsHalted || !IsIdle)
         {
             return any;
         }
@@ -355,16 +337,19 @@ internal sealed class Applier(
         _memory.Take(records);
         _copyLength = records.Length;
         _repliesWanted = NeedsReplies;
-        _state = Running;
         _offloading?.WorkerStarting();
-        shard.Calls.Begin(this, "Apply or a query", group);
-        shard.RunStateMachine(this);
+        StartJob();
         return true;
     }
 
     private bool FinishJob()
     {
         _queries?.Resume();
+        return Store?.Held is { IsWaiting: true } held ? TryResume(held) : TryFinishBatch();
+    }
+
+    private bool TryFinishBatch()
+    {
         bool isReleased = _error is null && _copyLength > 0 && !(_isHeld && IsHalted)
             && Gate?.TryRelease(_first, _first + (ulong)_count - 1) != false;
         _isHeld = !isReleased && _error is null && _copyLength > 0 && !IsHalted;
@@ -405,6 +390,7 @@ internal sealed class Applier(
         }
 
         _first = next;
+        last = Store?.Held is null ? last : ulong.Min(last, next + CommandOutcome.Window - 1);
         ulong end = Observer.EndOfBatch(next, IsResuming ? ulong.Min(last, ResumeIndex) : last);
         if (next >= group.Suffix.FirstCached)
         {

@@ -25,4 +25,8 @@ internal readonly record struct ApplyRules(bool IsStrict, int Version, bool Need
 }
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>
-internal sealed record VersionRise(int PreviousVersion, CommandContext Context);
+internal sealed record VersionRise(int PreviousVersion, CommandContext Context)
+{
+    /// <summary>Set once a database has rolled the rise back, so that the group keeps its version.</summary>
+    internal string? Failure { get; set; }
+}

@@ -7,6 +7,15 @@ internal interface IResultGate
     /// <summary>The next batch may be held, which only a worker's copy allows.</summary>
     bool MayHold { get; }
 
+    /// <summary>The held transaction waits for a quorum, and may give way to queries.</summary>
+    bool AwaitsQuorum { get; }
+
+    /// <summary>A job is about to start.</summary>
+    void Starting();
+
+    /// <summary>Asked in each turn while a database waits.</summary>
+    Ruling Decide(HeldTransaction held);
+
     /// <summary>Asked in each turn, until it returns true or has paused the replica.</summary>
     bool TryRelease(ulong first, ulong last);
 }

@@ -84,11 +84,18 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
     private bool HasChore => Chore is not null && !_isPartlyRestored;
 
+    /// <summary>Set once, if the group votes on the database's results.</summary>
+    internal HeldTransaction? Held { get; set; }
+
     /// <summary>Why the database cannot be used with this log, once a call has thrown for that reason.</summary>
     internal EngineFault? Fault { get; private set; }
 
-    /// <summary>Any thread. The token's callbacks run on the thread pool.</summary>
-    internal void Cancel() => _ = _stopped.CancelAsync();
+    /// <summary>The shard's thread. The token's callbacks run on the thread pool.</summary>
+    internal void Cancel()
+    {
+        _ = _stopped.CancelAsync();
+        Held?.Close();
+    }
 
     /// <summary>The shard's thread, before each job. Refuses reads that would see more than their index says.</summary>
     internal void Prepare(List<ReadyRead> queries)
@@ -134,7 +141,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
             CommittedBatch run = sessions.BeginRun(log.Span, progress, out int length, out _);
             ValueTask work = run.First <= _stored
-                ? ReplayAsync(log[..length], replies)
+                ? ReplayAsync(log[..length], replies, progress.Rise)
                 : CommitAsync(CreateBatch(run, log[..length], sessions, replies, progress.Rise));
             progress.Index = run.First;
             await work.ConfigureAwait(false);
@@ -229,7 +236,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         }
     }
 
-    private async ValueTask ReplayAsync(ReadOnlyMemory<byte> log, ReplyBuffer replies)
+    private async ValueTask ReplayAsync(ReadOnlyMemory<byte> log, ReplyBuffer replies, VersionRise? rise)
     {
         for (; !log.IsEmpty; log = log[RecordHeader.SizeAt(log.Span, out _)..])
         {
@@ -251,6 +258,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
                     + "directory was rolled back or the group was created again");
             }
 
+            rise?.Failure = record.HasFailedRise ? "It failed before this start." : null;
             _unmarked = record.MarksRejections ? _unmarked : index;
             if (index == record.Last)
             {
@@ -276,12 +284,15 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
         // Deleting the records of a whole trimmed log in one transaction would hold up its commands for seconds.
         ulong keepFrom = ulong.Min(_keepFrom, (_pruned ?? _keepFrom) + PruneEntries + (2 * (ulong)run.Count));
-        return new PersistentBatch(commands, last, keepFrom, replies, Encode) { Rise = rise };
+        HeldTransaction? held = commands.Count > 0 || rise is not null ? Held : null;
+        held?.Begin(first, last);
+        return new PersistentBatch(commands, last, keepFrom, replies, Encode) { Rise = rise, Held = held };
 
         byte[] Encode()
         {
             ReadOnlySpan<byte> entries = ProgressRecord.EncodeEntries(log.Span, sessions, replies, _isTyped);
-            return ProgressRecord.Encode(_owner, first, last, isRestoring: false, entries, marksRejections: _isTyped);
+            return ProgressRecord.Encode(
+                _owner, first, last, isRestoring: false, entries, _isTyped, hasFailedRise: rise?.Failure is not null);
         }
     }
 

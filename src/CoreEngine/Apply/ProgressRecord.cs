@@ -9,7 +9,7 @@ namespace CoreEngine.Apply;
 
 /// <summary>Writes and reads what a persistent state machine stores with each transaction.</summary>
 /// <remarks>
-/// Little endian: <c>u32 crc | u16 version | u8 isRestoring | u8 marksRejections | cluster | u64 group | u64 first |
+/// Little endian: <c>u32 crc | u16 version | u8 isRestoring | u8 marks | cluster | u64 group | u64 first |
 /// u64 last</c>, then for each log entry <c>u32 fingerprint | i32 replyLength | reply</c>. Only replies for the session
 /// table are included, and the status byte of a rejection.
 /// </remarks>
@@ -19,6 +19,8 @@ internal sealed class ProgressRecord
     private const int HeaderBytes = 48;
     private const int EntryBytes = 8;
     private const int TooLarge = -1;
+    private const byte RejectionsMark = 1;
+    private const byte FailedRiseMark = 2;
 
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _entries;
@@ -39,6 +41,9 @@ internal sealed class ProgressRecord
     /// <summary>False if the state machine was not typed, or ran in 0.6.0 or earlier.</summary>
     internal bool MarksRejections => _bytes[7] != 0;
 
+    /// <summary>The record's one entry would have raised the application version, and was rolled back.</summary>
+    internal bool HasFailedRise => (_bytes[7] & FailedRiseMark) != 0;
+
     internal (ClusterId Cluster, ulong Group) Owner =>
         (ClusterId.Read(_bytes.AsSpan(8)), BinaryPrimitives.ReadUInt64LittleEndian(_bytes.AsSpan(24)));
 
@@ -53,12 +58,13 @@ internal sealed class ProgressRecord
         ulong last,
         bool isRestoring,
         ReadOnlySpan<byte> entries,
-        bool marksRejections = false)
+        bool marksRejections = false,
+        bool hasFailedRise = false)
     {
         byte[] bytes = new byte[HeaderBytes + entries.Length];
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), Version);
         bytes[6] = isRestoring ? (byte)1 : (byte)0;
-        bytes[7] = marksRejections ? (byte)1 : (byte)0;
+        bytes[7] = (byte)((marksRejections ? RejectionsMark : 0) | (hasFailedRise ? FailedRiseMark : 0));
         owner.Cluster.Write(bytes.AsSpan(8));
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(24), owner.Group);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(32), first);

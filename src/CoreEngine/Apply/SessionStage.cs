@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
+using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 
@@ -199,7 +200,9 @@ internal sealed class SessionStage
             int size = RecordHeader.SizeOf(header.BodyLength);
             EntryFlags kind = (EntryFlags)header.Flags & EntryFlags.Key;
             restored += header.Codec == 0 ? 0 : RestoredBytes(header, records.Slice(length, size));
-            if ((kind == EntryFlags.SessionControl && needsReplies)
+
+            // Votes lie among the commands. Each that ended a database's transaction would cause more of them.
+            if ((kind == EntryFlags.SessionControl && needsReplies && !ReleaseEntry.IsIn(records[length..], out _))
                 || (restored > DecompressedCommands.BytesMax && length > 0))
             {
                 break;

@@ -282,7 +282,7 @@ internal sealed class GroupSchedule
     /// </summary>
     private static long DeadlineOf(GroupRuntime group) =>
         group.Fault is not null ? long.MaxValue
-        : group.Applier.IsRunning || group.Snapshots.HoldsApply ? long.Min(group.Deadline, group.Applier.StallDeadline)
+        : group.Applier.BlocksQueries ? long.Min(group.Deadline, group.Applier.StallDeadline)
         : long.Min(group.Deadline, group.Reads.Deadline);
 
     private void UpdateLed(GroupRuntime group)

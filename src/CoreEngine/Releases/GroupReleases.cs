@@ -8,7 +8,6 @@ using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
-using CoreEngine.Snapshots;
 using CoreEngine.Typed;
 
 namespace CoreEngine.Releases;
@@ -53,7 +52,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _comparison = new(group, _outbox, _applier.Store is null && replay.Path is not null ? replay : null);
         _results = new ResultCheck(runtime, outcomes, replay, _outbox, _negotiation, _comparison, Pause);
         (machine.Outcomes, _applier.Gate) = group.Options.DigestEvery == 0 ? default : (outcomes, _results);
-        _results.Start(ulong.Max(skipped.RanIndex, skipped.Marker.Read().UnknownUpTo));
+        _results.Start(skipped);
         _resting = _applier.Store is null ? new(group, runtime.Snapshots, machine, _comparison) : null;
         runtime.DelaysStop = _resting is null ? null : () => _resting.DelaysStop(Announcement);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
@@ -68,6 +67,8 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     /// <summary>Set if the batch that was taken last raises the application version.</summary>
     private VersionRise? Rise { get; set; }
+
+    private FailedRises Rises => _negotiation.Rises;
 
     /// <summary>That of this start; null if there is none yet.</summary>
     private LedgerMember? Announcement => _negotiation.IsAnnounced ? _ledger.Find(_group.Shard.Replica) : null;
@@ -193,6 +194,16 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _results.Executed();
     }
 
+    public void Applied()
+    {
+        if (Rise is { } rise)
+        {
+            Rises.Finish(rise, _ledger, _negotiation.IsCaughtUp);
+            _ = _results.PauseIfUnsupported();
+            Publish();
+        }
+    }
+
     public bool TryHandle(Exception error, ulong lastIndex) => _faults.TryHandle(error, Rise, lastIndex);
 
     public ReadOnlyMemory<byte> Capture() => _ledger.Capture();
@@ -221,7 +232,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         Publish();
         if (ledger.Version > _version)
         {
-            Pause(ledger.RaisedAt, index + 1, Unsupported(ledger.Version, ledger.RaisedAt));
+            Pause(ledger.RaisedAt, index + 1, Rises.Unsupported(ledger.Version, ledger.RaisedAt));
         }
         else if (error is not null)
         {
@@ -258,7 +269,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _resting?.TakeIfIdle(Announcement, _outbox);
         if (_runtime.Snapshots.Signed?.Agreement is { } agreement)
         {
-            EqualizeSnapshots(agreement);
+            _negotiation.EqualizeSnapshots(agreement, _ledger);
         }
 
         if (_snapshotAfter != 0 && Gate.IsOpen && _group.Frontiers.Applied >= _snapshotAfter)
@@ -316,16 +327,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             : EntryIdentity.Read(kind, payload) != ReleaseEntry.Identity
                 || ReleaseEntry.Read(body) is not { Action: ReleaseAction.Raise } raise
                 || raise.Value <= _negotiation.Version;
-    }
-
-    private void EqualizeSnapshots(SnapshotAgreement agreement)
-    {
-        (agreement.HasMixedReleases, agreement.Remedy) =
-            (_negotiation.IsMixed, _ledger.SnapshotRemedy(_negotiation.IsMixed));
-        if (agreement is { NeedsRemedy: true, Remedy: { } remedy } && _outbox.IsDue(remedy, _ledger.ChangedAt))
-        {
-            _outbox.Propose(new(remedy, _group.Shard.Replica));
-        }
     }
 
     /// <summary>A HotStuff member may speak for another only to retire it. Unlike the configuration, the signers are
@@ -400,12 +401,12 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         {
             _ledger.SkipRaise(context.Index);
         }
-        else if (entry.Value > _version)
+        else if (entry.Value > _version && !_results.VotesOnRises)
         {
             Pause(
                 context.Index,
                 context.Index,
-                $"{Unsupported(entry.Value, context.Index)}. Only if entering it failed on every replica, "
+                $"{Rises.Unsupported(entry.Value, context.Index)}. Only if entering it failed on every replica, "
                 + _faults.SkipAdvice(context));
         }
         else if (new VersionRise(_ledger.Version, context) is var rise && _faults.TryEnter(rise))
@@ -414,16 +415,12 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             Rise = rise;
             _applier.MarkRise(Rise);
             _ledger.Execute(entry, context.Index);
-            _group.Report(LogEvent.ReleaseChanged, $"application version {entry.Value} from index {context.Index} on");
+            Rises.Begin();
         }
 
         Publish();
         return _group.Pause is null && _group.Fault is null;
     }
-
-    private string Unsupported(int version, ulong index) =>
-        $"the group entered application version {version} at index {index}, and this release declares {_version}. "
-        + $"A version never falls; deploy a release that declares at least {version}";
 
     /// <summary>A lost database is then rebuilt from a snapshot, and not by a later release's schema and migrations.
     /// </summary>

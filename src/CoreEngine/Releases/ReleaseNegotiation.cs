@@ -7,6 +7,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Releases;
+using CoreEngine.Snapshots;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
 using CoreEngine.Typed.Rows;
@@ -61,6 +62,8 @@ internal sealed class ReleaseNegotiation(
 
     /// <summary>Some member runs another build than this replica.</summary>
     internal bool IsMixed { get; private set; }
+
+    internal FailedRises Rises { get; } = new(group, machine, outbox);
 
     internal Release Own => _own;
 
@@ -119,6 +122,7 @@ internal sealed class ReleaseNegotiation(
             Announce(ledger, _announceAfter);
         }
 
+        RetryRise(ledger);
         bool isSettled = IsAnnounced && !RetireFormer() && Advance(ledger, hasData);
         if (gate.IsOpen)
         {
@@ -139,6 +143,15 @@ internal sealed class ReleaseNegotiation(
         else
         {
             ExpireWaiting();
+        }
+    }
+
+    internal void EqualizeSnapshots(SnapshotAgreement agreement, ReleaseLedger ledger)
+    {
+        (agreement.HasMixedReleases, agreement.Remedy) = (IsMixed, ledger.SnapshotRemedy(IsMixed));
+        if (agreement is { NeedsRemedy: true, Remedy: { } remedy } && outbox.IsDue(remedy, ledger.ChangedAt))
+        {
+            outbox.Propose(new(remedy, _shard.Replica));
         }
     }
 
@@ -226,6 +239,17 @@ internal sealed class ReleaseNegotiation(
         ledger.Secret is null || !Members.All(it => ledger.Find(it) is not null) ? null
         : Members.FirstOrDefault(it => ledger.Find(it)!.Release is { Rows: [] } other && other.Build != _own.Build);
 
+    /// <summary>A member may have stopped since the last attempt, to be rolled back, so each announces itself again.
+    /// </summary>
+    private void RetryRise(ReleaseLedger ledger)
+    {
+        if (Rises.Step(ledger))
+        {
+            _confirmAfter = group.Frontiers.Applied;
+            ReadMembers(ledger);
+        }
+    }
+
     private void TrackStarts(LedgerMember[] known)
     {
         (uint, uint)[] starts = [.. known.Select(static member => (member.Replica, member.Release.BootId))];
@@ -260,7 +284,8 @@ internal sealed class ReleaseNegotiation(
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>
     private bool IsAdvancing(ReleaseLedger ledger, bool hasData) =>
         ledger.IsStrict
-            ? !IsAnnounced || NeedsSecret || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData))
+            ? !IsAnnounced || NeedsSecret
+                || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData) && Rises.MayTry)
         : group.Options.Protocol.HasFeatureLevels ? group.Configuration.Level >= FeatureLevels.Releases
         : _commonVersion >= 0;
 
@@ -312,7 +337,7 @@ internal sealed class ReleaseNegotiation(
             Announce(ledger, _confirmAfter);
         }
 
-        return isWaiting;
+        return isWaiting && !Rises.HasFailed;
     }
 
     private void ReportLaggards(ReleaseLedger ledger)

@@ -30,6 +30,9 @@ internal sealed class ResultCheck(
     private ReleaseLedger _ledger = new();
     private Configuration? _members;
 
+    /// <summary>Null unless the state machine is a SQLite database, which never holds a committed batch.</summary>
+    private ResultVote? _vote;
+
     /// <summary>The held batch: its first entry, its tally, the last entry counted, and since when it waits.</summary>
     private (ulong First, OutcomeTally Tally, ulong Counted, long SinceNs)? _held;
 
@@ -49,10 +52,15 @@ internal sealed class ResultCheck(
     /// </summary>
     private (ulong First, ulong Last) _unconfirmed = (1, 0);
 
-    public bool MayHold => IsMixed || outcomes.Recorded is not null;
+    public bool MayHold => IsMixed || outcomes.Recorded is not null || _vote is not null;
+
+    public bool AwaitsQuorum => _vote is { AwaitsQuorum: true };
 
     /// <inheritdoc cref="Seniority.IsMixed"/>
     internal bool IsMixed => _seniority.IsMixed;
+
+    /// <summary>The group may refuse a higher version, so even a release that lacks it takes that entry.</summary>
+    internal bool VotesOnRises => _vote is not null && _ledger.Secret is not null;
 
     private ulong OwnBuild => negotiation.Own.Build;
 
@@ -60,11 +68,17 @@ internal sealed class ResultCheck(
 
     /// <summary>Before the first entry. Pauses if an earlier start had a doubtful state that no replay can undo.
     /// </summary>
-    /// <param name="ranThrough">No earlier start has run a later command.</param>
-    internal void Start(ulong ranThrough)
+    internal void Start(SkippedEntries skipped)
     {
+        if (outcomes.AreVotedOn && runtime.Applier.Gate is not null)
+        {
+            _vote = new(runtime, outcomes, outbox, negotiation, skipped, Outvoted);
+            runtime.Applier.HoldTransactions();
+        }
+
         // Deleting the record accepts whatever the replay gives.
-        _ranThrough = record.Outcomes is null ? ulong.MaxValue : ranThrough;
+        _ranThrough = record.Outcomes is null ? ulong.MaxValue
+            : ulong.Max(skipped.RanIndex, skipped.Marker.Read().UnknownUpTo);
         bool isStored = runtime.Applier.Store is not null
             || _group.Shard.Snapshots.Newest(_group.Id)?.Manifest.Index >= record.DoubtedAt;
         if (record.DoubtedAt != 0 && isStored)
@@ -91,6 +105,19 @@ internal sealed class ResultCheck(
         }
 
         ReadMembers();
+    }
+
+    /// <summary>The version has risen. Returns true if this release lacks it, and so has paused.</summary>
+    internal bool PauseIfUnsupported()
+    {
+        (int version, ulong index) = (_ledger.Version, _ledger.RaisedAt);
+        bool isUnsupported = version > negotiation.Rises.Declared;
+        if (isUnsupported)
+        {
+            pause(index, index, false, negotiation.Rises.Unsupported(version, index));
+        }
+
+        return isUnsupported;
     }
 
     /// <summary>Before a batch is taken.</summary>
@@ -140,8 +167,20 @@ internal sealed class ResultCheck(
 
     /// <summary>Whether an entry is a confirmation that needs no batch of its own. Each batch that it cut off would
     /// need another. A replica that is too far behind to wait for confirmations applies them instead.</summary>
-    internal bool MayJoinBatch(ReadOnlySpan<byte> payload, ulong index) => payload is [(byte)ReleaseAction.Confirm, ..]
-        && index >= _group.Suffix.FirstCached && _unconfirmed.First > _unconfirmed.Last;
+    internal bool MayJoinBatch(ReadOnlySpan<byte> payload, ulong index)
+    {
+        if (payload is not [(byte)ReleaseAction.Confirm, ..])
+        {
+            return false;
+        }
+
+        _vote?.Passing(payload);
+        return _vote is not null || (index >= _group.Suffix.FirstCached && _unconfirmed.First > _unconfirmed.Last);
+    }
+
+    public void Starting() => _vote?.Starting();
+
+    public Ruling Decide(HeldTransaction held) => _vote!.Decide(held);
 
     /// <summary>An entry with outcomes is about to be applied. Returns false if the replica has paused.</summary>
     internal bool TryPass(ReleaseEntry entry, ulong index)
@@ -200,7 +239,7 @@ internal sealed class ResultCheck(
         }
 
         bool isNew = outcomes.Last >= first && outcomes.Last > ulong.Min(_ranThrough, _group.RestartIndex);
-        if (IsMixed && isNew && !IsConfirmed(first, last))
+        if (IsMixed && isNew && _vote is null && !IsConfirmed(first, last))
         {
             return false;
         }
@@ -218,6 +257,7 @@ internal sealed class ResultCheck(
             outbox.Propose(testimony);
         }
 
+        _vote?.Step();
         _held = _group.Pause is null ? _held : null;
         if (_held is { } held && outbox.HasReached(held.SinceNs + _seniority.GraceNs)
             && outbox.IsDue(ReleaseAction.Confirm, held.First))
@@ -367,6 +407,32 @@ internal sealed class ResultCheck(
             : HasPeers ? $" To take a peer's state, start it with {_group.Options.RebuildAdvice}."
             : "";
         pause(index, last + 1, heals, $"{difference}. {Causes}. {remedy}.{peers}{Acceptance()}".TrimEnd('.'));
+    }
+
+    /// <summary>The database has rolled the result back, so a restart runs the command again.</summary>
+    private void Outvoted(ulong index, ulong last, string difference)
+    {
+        if (PauseIfUnsupported())
+        {
+            return;
+        }
+
+        _group.Report(LogEvent.ReplayDiffers, difference);
+        string cause = $"{difference}. {Causes}, or the database was edited";
+        if (_seniority.IsOutvoted && !_group.Options.Rebuild)
+        {
+            Divergence.Stop(
+                _group,
+                $"this replica of group '{_group.Name}' has stopped because its results have diverged: {cause}. "
+                + "Restart with the others' release. To change what a command does, declare an application version");
+            return;
+        }
+
+        string remedy = HasPeers ? "It waits for the snapshot of a peer" : "Restart with the release that ran it";
+        pause(
+            index, last + 1, HasPeers,
+            $"{cause}. {remedy}. If no replica serves and you accept other results, start each once with "
+            + $"{_group.Options.KeyPrefix}DigestEvery set to 0");
     }
 
     private string Acceptance() => record.Path is null ? ""

@@ -6,6 +6,8 @@ using System.Linq;
 using System.Runtime.ExceptionServices;
 using System.Threading;
 using CoreEngine.Apply;
+using CoreEngine.Protocol.Releases;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Sqlite;
 
@@ -32,6 +34,9 @@ internal sealed class CommandRunner : IDisposable
     private bool _wasClosed;
     private bool _isRolledBack;
     private bool _isDetached;
+
+    /// <summary>Any exception fails only its command. A member that runs 0.6.0 would stop there instead.</summary>
+    private bool _failsAlone;
 
     /// <summary>How many of the <see cref="CautiousCommands"/> are left.</summary>
     private int _cautious;
@@ -88,6 +93,8 @@ internal sealed class CommandRunner : IDisposable
             + "ROLLBACK constraint stops the group. Use Microsoft.Data.Sqlite with a dynamically linked library",
         (_, false) => "cannot see the SQL errors that the driver discards, or tell invalid SQL from invalid input, "
             + "because this build has no stack traces. Do not set StackTraceSupport to false",
+        ({ Changes: null }, _) => "cannot compare the rows that a command changes before it replies, because its "
+            + "SQLite library has no preupdate hook. Use the library that Microsoft.Data.Sqlite includes",
         _ => null,
     };
 
@@ -205,7 +212,7 @@ internal sealed class CommandRunner : IDisposable
         }
         catch (Exception error)
         {
-            // An ORM may wrap a SQL error in any type; rethrown unless the input caused it.
+            // An ORM may wrap a SQL error in any type.
             Exception cause = _errors.LocalFailure ?? _hooks?.Rollback ?? Discarded(scope) ?? error;
             ExceptionDispatchInfo.Throw(Undo(cause, hasSavepoint));
             throw;
@@ -213,7 +220,14 @@ internal sealed class CommandRunner : IDisposable
     }
 
     /// <inheritdoc cref="SqlRandom.Secret"/>
-    internal void SetSecret(byte[]? secret) => _hooks?.Functions.Random.Secret = secret;
+    internal void SetSecret(byte[]? secret)
+    {
+        _hooks?.Functions.Random.Secret = secret;
+        _failsAlone = secret is not null;
+    }
+
+    /// <inheritdoc cref="ChangedRows.Take"/>
+    internal Fingerprint TakeChanges() => _hooks?.Changes?.Take() ?? default;
 
     /// <summary>Keeps the next step of a version rise from drawing the same random numbers again.</summary>
     internal void ContinueEntry() => _hooks?.Functions.ContinuesEntry = !KeepsOldSql;
@@ -274,6 +288,7 @@ internal sealed class CommandRunner : IDisposable
         ClearCache();
         _hooks?.IsDirty = false;
         _hooks?.Dates.Load(Connection);
+        _hooks?.Changes?.Load(Connection);
         _hooks?.NeedsSavepoints |= Connection.Column<long>(VirtualTables) is not [];
         _hooks?.Functions.StoredExpressions = [.. Connection
             .Column<string>("SELECT sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql NOT NULL")
@@ -287,6 +302,13 @@ internal sealed class CommandRunner : IDisposable
         try
         {
             return run(input, context);
+        }
+        catch when (_failsAlone && !_wasClosed)
+        {
+            // The driver runs no statement of the engine's while the application's transaction object is open.
+            using DbCommand probe = Connection.CreateCommand();
+            probe.Transaction?.Dispose();
+            throw;
         }
         finally
         {
@@ -377,7 +399,12 @@ internal sealed class CommandRunner : IDisposable
 
         if (error is not CommandRejectedException)
         {
-            return error;
+            if (!_failsAlone || _wasClosed || SqlErrors.IsLocal(error))
+            {
+                return error;
+            }
+
+            error = new CommandFailedException(error);
         }
 
         _cautious = CautiousCommands;

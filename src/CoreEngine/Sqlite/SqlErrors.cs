@@ -19,12 +19,15 @@ internal sealed partial class SqlErrors(Action<Exception> onError)
     static SqlErrors() => AppDomain.CurrentDomain.FirstChanceException +=
         static (_, thrown) => _watching?.Add(thrown.Exception);
 
-    /// <summary>An error of this replica's disk, memory or locks, which the other replicas may not have.</summary>
-    internal Exception? LocalFailure => _thrown.Find(static error => error is OutOfMemoryException
-        || CodeOf(error) is 3 or 5 or 7 or 8 or 9 or 10 or 11 or 13 or 14 or 15 or 22 or 26);
+    /// <inheritdoc cref="IsLocal"/>
+    internal Exception? LocalFailure => _thrown.Find(IsLocal);
 
     /// <summary>An error that the driver discarded: its stack trace ends in the reader's Dispose.</summary>
     internal Exception? Discarded => _thrown.Find(static error => EndsInDispose().IsMatch(error.StackTrace ?? ""));
+
+    /// <summary>An error of this replica's disk, memory or locks, which the other replicas may not have.</summary>
+    internal static bool IsLocal(Exception error) => error is OutOfMemoryException
+        || CodeOf(error) is 3 or 5 or 7 or 8 or 9 or 10 or 11 or 13 or 14 or 15 or 22 or 26;
 
     /// <summary>SQLite's primary result code, or 0. Microsoft's driver shows it only in the text.</summary>
     internal static int CodeOf(Exception error) => error switch

@@ -62,6 +62,7 @@ internal sealed unsafe class SqlHooks : IDisposable
         _self = (nint)GCHandle.Alloc(this);
         Functions = new(_db, builtInFunctions, () => Scope == SqlScope.Query);
         Dates = new(Functions);
+        Changes = ChangedRows.IsSupported ? new(_db, () => Scope == SqlScope.Command) : null;
         _ = Api.SetAuthorizer(_db, (delegate* unmanaged<nint, int, nint, nint, nint, nint, int>)&OnPrepare, _self);
         _ = Api.CommitHook(_db, (delegate* unmanaged<nint, int>)&OnCommit, _self);
         _ = Api.UpdateHook(_db, (delegate* unmanaged<nint, int, nint, nint, long, void>)&OnRow, _self);
@@ -73,6 +74,8 @@ internal sealed unsafe class SqlHooks : IDisposable
     internal SqlFunctions Functions { get; }
 
     internal StoredDates Dates { get; }
+
+    internal ChangedRows? Changes { get; }
 
     internal SqlScope Scope { get; set; }
 
@@ -153,6 +156,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     {
         Handle.DangerousRelease();
         Functions.Dispose();
+        Changes?.Dispose();
         ((GCHandle)_self).Free();
     }
 

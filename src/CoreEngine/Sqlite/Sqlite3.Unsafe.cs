@@ -45,6 +45,10 @@ internal static unsafe class Sqlite3
 
     internal static string Text(nint text) => Marshal.PtrToStringUTF8(text) ?? "";
 
+    internal static bool Has(string name) => NativeLibrary.TryGetExport(_library, $"sqlite3_{name}", out _);
+
+    internal static nint Find(string name) => NativeLibrary.GetExport(_library, $"sqlite3_{name}");
+
     /// <summary>The driver may use another copy of the library. It uses this one if it sees a global setting change.
     /// </summary>
     /// <remarks>The soft heap limit is only advice, and is put back at once.</remarks>
@@ -180,8 +184,6 @@ internal static unsafe class Sqlite3
 
         internal static readonly delegate* unmanaged<nint, int, void> ResultErrorCode =
             (delegate* unmanaged<nint, int, void>)Find("result_error_code");
-
-        private static nint Find(string name) => NativeLibrary.GetExport(_library, $"sqlite3_{name}");
 
         private static delegate* unmanaged<nint, int> Unary(string name) => (delegate* unmanaged<nint, int>)Find(name);
     }

@@ -17,7 +17,7 @@ namespace CoreEngine;
 /// <remarks>The application provides the driver, such as Microsoft.Data.Sqlite. Each replica and group needs its own
 /// file, which nothing else may write. Dispose the state machine after the engine.</remarks>
 public abstract partial class SqliteStateMachine<TCommand, TReply>
-    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews
+    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews, IVotingMachine
 {
     private const long Unused = SchemaRandomness.Unused;
 
@@ -214,8 +214,8 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
 
     /// <summary>Applies a committed command and returns its reply. Change nothing but the database: it can run again
     /// if its transaction is rolled back, as after the rejection of a command in the same batch.</summary>
-    /// <exception cref="CommandRejectedException">Rolls back and fails this command only, as does a SQL error that
-    /// its input causes. Any other exception stops the group.</exception>
+    /// <exception cref="Exception">Any exception rolls back and rejects this command only. A failure of the disk, the
+    /// memory or a lock stops this replica.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
 
     /// <summary>Runs SQL with the values as $1, $2 and so on, and returns the number of changed rows.</summary>
@@ -362,125 +362,5 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         }
 
         _isReset = Rules.IsStrict;
-    }
-
-    /// <summary>Runs a batch's transaction, and rolls it back if that fails.</summary>
-    private async ValueTask CommitAsync(PersistentBatch batch, CancellationToken cancellationToken)
-    {
-        try
-        {
-            if (batch.Rise is { } rise)
-            {
-                await MigrateAsync(batch, rise).ConfigureAwait(false);
-            }
-            else
-            {
-                await ApplyBatchAsync(batch, cancellationToken).ConfigureAwait(false);
-            }
-
-            Runner.ExecutePrepared(
-                """
-                REPLACE INTO coreengine_progress VALUES ($1, $2);
-                DELETE FROM coreengine_progress WHERE idx < $3;
-                UPDATE coreengine_state SET digest = $4 WHERE digest <> $4;
-                COMMIT
-                """,
-                (long)batch.LastIndex,
-                batch.CreateRecord(),
-                batch is { Commands.Count: 0, Rise: null, KeepFrom: 0 } ? Unused : (long)batch.KeepFrom,
-                unchecked((long)RejectionDigest));
-        }
-        catch
-        {
-            // The rollback may undo a schema change.
-            _isReset = false;
-            throw;
-        }
-        finally
-        {
-            Runner.ExecutePrepared(SqlCommands.EndTransaction);
-        }
-    }
-
-    /// <summary>A ROLLBACK constraint undoes the whole batch. It then starts again without that command.</summary>
-    /// <remarks>Replicas differ in whether they try a batch without savepoints. So nothing is kept of an attempt in
-    /// which a savepoint would have mattered, not even the rejection.</remarks>
-    private async ValueTask ApplyBatchAsync(PersistentBatch batch, CancellationToken cancellationToken)
-    {
-        SqlScope scope = Rules.IsStrict ? SqlScope.Command : SqlScope.Lenient;
-        (ulong digest, Dictionary<ulong, CommandRejectedException> rejections) = (RejectionDigest, []);
-        Func<TCommand, CommandContext, TReply> apply = Apply;
-        for (bool isLost = true; isLost;)
-        {
-            (isLost, RejectionDigest) = (false, digest);
-            bool hasSavepoints = scope != SqlScope.Command || batch.Commands.Count == 1 || !Runner.MayOmitSavepoints;
-            Runner.ExecutePrepared("BEGIN IMMEDIATE");
-            try
-            {
-                await ApplyCommandsAsync(batch, (command, context) =>
-                {
-                    cancellationToken.ThrowIfCancellationRequested();
-                    try
-                    {
-                        return rejections.TryGetValue(context.Index, out CommandRejectedException? known)
-                            ? throw known
-                            : new(Runner.Run(scope, context, command, apply, hasSavepoints));
-                    }
-                    catch (CommandRejectedException rejection) when (Runner.TakeRollback())
-                    {
-                        isLost = true;
-                        _ = hasSavepoints && rejections.TryAdd(context.Index, rejection);
-                        throw new OperationCanceledException();
-                    }
-                }).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException) when (isLost)
-            {
-                Connection.RollBack();
-            }
-        }
-    }
-
-    private async ValueTask MigrateAsync(PersistentBatch batch, VersionRise rise)
-    {
-        int version = rise.Context.ApplicationVersion;
-        List<KeyValuePair<int, string>> migrations = Record.Migrations(rise.PreviousVersion, version);
-        bool checksKeys = migrations is not [] && Connection.Column<long>("PRAGMA foreign_keys") is [1];
-        _isReset = false;
-        _ = Connection.Execute(checksKeys ? "PRAGMA foreign_keys = 0; BEGIN IMMEDIATE" : "BEGIN IMMEDIATE");
-        string step = "";
-        try
-        {
-            foreach ((int number, string sql) in migrations)
-            {
-                step = $"Migration {number}";
-                _ = Runner.Run(SqlScope.Command, rise.Context, Connection, (db, _) => db.Execute(sql));
-                Record.Add(Connection, number);
-                CheckForeignKeys(checksKeys);
-                Runner.ContinueEntry();
-            }
-
-            // The batch has no commands, so this only calls OnVersionRaised.
-            step = $"OnVersionRaised for version {version}";
-            Task CallHook(PersistentBatch empty, CommandContext context) =>
-                ApplyCommandsAsync(empty, static (_, _) => default).AsTask();
-            await Runner.Run(SqlScope.Command, rise.Context, batch, CallHook).ConfigureAwait(false);
-            Record.Add(Connection, version);
-            CheckForeignKeys(checksKeys);
-        }
-        catch (Exception error) when (error is DbException or CommandRejectedException or InvalidOperationException)
-        {
-            throw new InvalidOperationException(
-                $"{step} failed and changed nothing: {error.Message} Deploy a release that corrects it.", error);
-        }
-    }
-
-    private void CheckForeignKeys(bool isEnabled)
-    {
-        const string Orphans = "SELECT * FROM pragma_foreign_key_check LIMIT 1";
-        if (isEnabled && Connection.Query(Orphans, static row => (row[0], row[2])) is [var (child, parent)])
-        {
-            throw new InvalidOperationException($"A row of {child} refers to a missing row of {parent}.");
-        }
     }
 }

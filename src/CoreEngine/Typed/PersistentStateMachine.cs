@@ -72,7 +72,8 @@ public abstract class PersistentStateMachine<TCommand, TReply>
             }
             catch (CommandRejectedException rejection)
             {
-                batch.Reply(entry, Conclude(context, Reject(entry.Index, rejection)));
+                Exception cause = rejection is CommandFailedException ? rejection.InnerException! : rejection;
+                batch.Reply(entry, Conclude(context, Reject(entry.Index, cause)));
             }
         }
     }

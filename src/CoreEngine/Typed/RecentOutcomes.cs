@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Apply;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Typed.Codecs;
@@ -19,12 +20,17 @@ internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]?
     private const long BudgetBytesMax = 512 * 1024;
     private const long BudgetBytesPerMs = 64;
 
+    private readonly IVotingMachine? _database = machine as IVotingMachine;
+
     /// <summary>By the commands' timestamps, in milliseconds: when the budget is whole again.</summary>
     private long _refilledAt;
 
     /// <summary>By index, modulo the window. The outcome of another entry in a slot matches nothing.</summary>
     internal CommandOutcome[] Ring { get => field ??= new CommandOutcome[Window]; private set; } =
         earlier is null ? null! : [.. earlier];
+
+    /// <summary>The group votes on each outcome before the state machine commits it.</summary>
+    internal bool AreVotedOn => _database is not null;
 
     /// <summary>What a replay must repeat. Null once it is over, and for a database, which replays almost nothing.
     /// </summary>
@@ -69,7 +75,11 @@ internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]?
         };
         long nowMs = (long)(context.Stamp >> 16);
         bool hashes = isRecorded ? before.State != default : _refilledAt - nowMs < BudgetBytesMax / BudgetBytesPerMs;
-        var outcome = CommandOutcome.Of(index, context.Stamp, result, hashes ? HashState(nowMs) : default);
+        (Fingerprint state, ulong history) = _database?.TakeChanges() ?? (hashes ? HashState(nowMs) : default, 0);
+
+        // A database has undone a rejected command. After other rejections, the same entry is another command.
+        state = _database is not null && result == Fingerprint.Rejection ? default : state;
+        var outcome = CommandOutcome.Of(index, context.Stamp ^ history, result, state);
         (Ring[index % Window], Indexes[index % Window], Last) = (outcome, index, index);
         UnrecordedFrom = isRecorded ? index + 1 : ulong.Min(UnrecordedFrom, index);
         if (isRecorded && outcome.DiffersFrom(before))

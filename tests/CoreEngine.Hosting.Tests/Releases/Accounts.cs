@@ -59,14 +59,23 @@ internal sealed record Release(int Version = 0, string Unit = "")
     /// <summary>A database gives no usable reply, so only a comparison of states shows what a command did.</summary>
     internal bool HidesBalance { get; init; }
 
+    /// <summary>What a database adds to each amount, as a clock or a random value would.</summary>
+    internal Func<long, long> Noise { get; init; } = static _ => 0;
+
+    /// <summary>Runs at the end of each of a database's migrations.</summary>
+    internal string Migration { get; init; } = "";
+
     /// <summary>Writes snapshots that no other release reads.</summary>
     internal bool SpoilsSnapshots { get; init; }
 
     /// <summary>The amount at which Apply throws.</summary>
     internal long Unlucky { get; init; } = Poison;
 
+    /// <summary>It throws an ordinary exception there, and not one that stops a database too.</summary>
+    internal bool HasPlainBug { get; init; }
+
     internal long Effect(IChange change, CommandContext context) => change.Amount == Unlucky
-        ? throw new InvalidOperationException("unlucky")
+        ? throw (HasPlainBug ? new InvalidOperationException("unlucky") : new InsufficientMemoryException("unlucky"))
         : (change.Effect() * (context.ApplicationVersion + 1)) - (change.Amount == 0 ? 0 : Fee);
 }
 
@@ -190,7 +199,7 @@ internal abstract class SqlBalance(Release release, string path)
         $"CREATE TABLE account (balance {release.ColumnType}); INSERT INTO account VALUES (0)";
 
     protected override IReadOnlyDictionary<int, string> SchemaMigrations => Enumerable.Range(1, release.Version)
-        .ToDictionary(static version => version, static version => $"ALTER TABLE account ADD since{version}");
+        .ToDictionary(static it => it, version => $"ALTER TABLE account ADD since{version};{release.Migration}");
 
     public abstract ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key);
 
@@ -198,7 +207,14 @@ internal abstract class SqlBalance(Release release, string path)
 
     protected string Book(IChange command, CommandContext context)
     {
-        Add(release.Effect(command, context) + Drift);
+        if (command is Withdrawal { Amount: 0 })
+        {
+            // It reads no row, so only a comparison of states shows an edit.
+            return "";
+        }
+
+        Add(Drift + release.Noise(command.Amount));
+        Add(release.Effect(command, context));
         return release.HidesBalance ? new('x', 70_000) : $"{Balance}{release.Unit}";
     }
 

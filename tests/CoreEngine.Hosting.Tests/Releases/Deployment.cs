@@ -8,26 +8,28 @@ using CoreEngine.Crypto;
 using CoreEngine.Hosting.Admin;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
+using Microsoft.Data.Sqlite;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Releases;
 
 /// <summary>An account in an in-memory cluster, whose replicas can be restarted with another release.</summary>
-internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys) : IAsyncDisposable
+internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys, bool isSole = false) : IAsyncDisposable
 {
     private readonly Dictionary<uint, (Group Group, IAccount Machine)> _running = [];
     private readonly string _root = Directory.CreateTempSubdirectory("coreengine-deployment-").FullName;
     private readonly ConcurrentQueue<string> _log = new();
     private InMemoryCluster _cluster = null!;
 
-    internal uint[] Replicas { get; } = keys is null ? [1, 2, 3] : [1, 2, 3, 4];
+    internal uint[] Replicas { get; } = isSole ? [1] : keys is null ? [1, 2, 3] : [1, 2, 3, 4];
 
     internal Group this[uint replica] => _running[replica].Group;
 
-    internal static async Task<Deployment> StartAsync<TCommand>(StateKind kind, bool isByzantine, Release release)
+    internal static async Task<Deployment> StartAsync<TCommand>(
+        StateKind kind, bool isByzantine, Release release, bool isSole = false)
         where TCommand : IChange
     {
-        var deployment = new Deployment(kind, isByzantine ? Ed25519Keys.Generate(1, 2, 3, 4) : null);
+        var deployment = new Deployment(kind, isByzantine ? Ed25519Keys.Generate(1, 2, 3, 4) : null, isSole);
         deployment._cluster = await InMemoryCluster.StartAsync(deployment.Replicas.Length, options => options with
         {
             Log = line => deployment._log.Enqueue($"{options.Replica}: {line}"),
@@ -59,11 +61,23 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
 
     internal void Partition(uint replica) => _cluster.Partition(replica);
 
+    internal void Heal() => _cluster.Heal();
+
     internal Engine EngineOf(uint replica) => _cluster[replica];
 
     internal IAccount MachineOf(uint replica) => _running[replica].Machine;
 
     internal string DatabaseOf(uint replica) => Path.Combine(_root, $"{replica}.db");
+
+    /// <summary>Changes a replica's database behind the engine's back.</summary>
+    internal async Task EditAsync(uint replica, long balance)
+    {
+        await using var connection = new SqliteConnection($"Data Source={DatabaseOf(replica)};Pooling=False");
+        await connection.OpenAsync();
+        await using var edit = new SqliteCommand("UPDATE account SET balance = $balance", connection);
+        _ = edit.Parameters.AddWithValue("$balance", balance);
+        Assert.Equal(1, await edit.ExecuteNonQueryAsync());
+    }
 
     internal async Task StopAsync(uint replica)
     {

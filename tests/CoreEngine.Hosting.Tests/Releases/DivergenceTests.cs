@@ -1,5 +1,6 @@
 // Goal: replicas compare their real state, a verdict outlasts restarts, and a rebuild from a peer clears it.
 // Method: one or more replicas compute another balance without rejecting anything, so only the state shows it.
+using System.Linq;
 using System.Threading.Tasks;
 using Xunit;
 
@@ -7,7 +8,7 @@ namespace CoreEngine.Hosting.Tests.Releases;
 
 public class DivergenceTests
 {
-    private static readonly Deposit Nothing = new(0);
+    private static readonly Withdrawal Nothing = new(0);
 
     [SimulatedTheory]
     [Trait("Category", "Slow")]
@@ -104,10 +105,12 @@ public class DivergenceTests
     public async Task A_majority_on_a_newer_release_does_not_stop_the_replica_that_kept_its_own()
     {
         await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
-        await service.DeployAsync<OldChange>(new() { Fee = 1, HidesBalance = true }, 2, 3);
-        Assert.Equal(CommandStatus.ReplyLost, (await service.SendAsync(2, new OldDeposit(5))).Status);
-        await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
-        await service.ExpectAsync(15, 1);
+        await service.DeployAsync<OldChange>(new(), 2, 3);
+        await service.ExpectAsync(10);
+        await DriftAsync(service, (2, 7), (3, 7));
+        _ = await RepairTests.CompareAsync(service, 1);
+        await UntilAsync(() => service.HasLogged(1, "no replica stops"));
+        await service.ExpectAsync(10, 1);
     }
 
     [SimulatedTheory]
@@ -146,6 +149,13 @@ public class DivergenceTests
 
     private static async Task DriftAsync(Deployment service, params (uint Replica, long By)[] drifts)
     {
+        if (service.MachineOf(1) is SqlBalance)
+        {
+            // A database would not commit a command's drift.
+            await Task.WhenAll(drifts.Select(it => service.EditAsync(it.Replica, 10 + it.By)));
+            return;
+        }
+
         foreach ((uint replica, long by) in drifts)
         {
             service.MachineOf(replica).Drift = by;

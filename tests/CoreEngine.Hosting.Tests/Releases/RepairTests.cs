@@ -5,7 +5,6 @@ using System.Threading.Tasks;
 using CoreEngine.Hosting.Admin;
 using CoreEngine.Model;
 using CoreEngine.Reconfiguration;
-using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 
@@ -22,7 +21,7 @@ public class RepairTests
         await using Deployment service = await StartAsync(StateKind.Sqlite, new());
         Assert.Null(await GroupRebuild.CheckAsync(service.EngineOf(2), service[2], default));
         await LeadAsync(service, 1);
-        await EditAsync(service, 1);
+        await service.EditAsync(1, 99);
         string? refusal = await GroupRebuild.CheckAsync(service.EngineOf(2), service[2], default);
         Assert.Matches(@"\[1\] and \[2, 3\]", refusal);
         Assert.Matches("diverged", await service.FaultAsync(1));
@@ -49,39 +48,36 @@ public class RepairTests
         await LeadAsync(service, 1);
         await service.StopAsync(3);
         Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
-        await EditAsync(service, 1);
-        Assert.Equal("100", (await service.SendAsync(1, new Deposit(1))).Reply);
+        await service.EditAsync(1, 99);
         Assert.True((await service[1].SnapshotAsync()).IsTaken);
         await service.StopAsync(2);
         await service.DeployAsync<Change>(new(), 3);
-        await service.ExpectAsync(100, 3);
+        await service.ExpectAsync(99, 3);
 
         // The copy is still one after a restart.
         Assert.Null(await CompareAsync(service, 3));
         await service.DeployAsync<Change>(new(), 3, 2);
         await service.KeepBusyAsync(
-            1, new Deposit(0), () => service[2].Fault is not null || service.HasLogged(2, "no replica stops"));
-        await service.ExpectAsync(16, 2);
+            1, new Withdrawal(0), () => service[2].Fault is not null || service.HasLogged(2, "no replica stops"));
+        await service.ExpectAsync(15, 2);
 
         await LeadAsync(service, 2);
         await service.RebuildAsync(1);
         await service.RebuildAsync(3);
-        await service.ExpectAsync(16);
-        await service.KeepBusyAsync(2, new Deposit(0), () => service[1].Problems.Count == 0);
+        await service.ExpectAsync(15);
+        await service.KeepBusyAsync(2, new Withdrawal(0), () => service[1].Problems.Count == 0);
 
         // A replica that is still hashing misses a comparison, and the copies need one with all three reports.
         await UntilAsync(async () => await StateCheck.BeforeAdditionAsync(service[1], [1, 2, 3], default) is null);
-        await EditAsync(service, 3);
-        await service.KeepBusyAsync(2, new Deposit(0), () => service[3].Fault is not null);
+        await service.EditAsync(3, 99);
+        await service.KeepBusyAsync(2, new Withdrawal(0), () => service[3].Fault is not null);
         Assert.Matches("diverged", await service.FaultAsync(3));
     }
 
-    [SimulatedTheory]
-    [InlineData(StateKind.Memory)]
-    [InlineData(StateKind.Sqlite)]
-    public async Task A_replica_does_not_skip_what_it_has_applied_and_the_difference_is_noticed(StateKind kind)
+    [SimulatedFact]
+    public async Task A_replica_does_not_skip_what_it_has_applied_and_the_difference_is_noticed()
     {
-        await using Deployment service = await StartAsync(kind, new());
+        await using Deployment service = await StartAsync(StateKind.Memory, new());
         await service.DeployAsync<Change>(new() { Unlucky = 5 }, 2, 3);
         await LeadAsync(service, 1);
         Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
@@ -121,7 +117,7 @@ public class RepairTests
         Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
         Assert.Matches("unlucky", await service.FaultAsync(3));
         await LeadAsync(service, 1);
-        await EditAsync(service, 1);
+        await service.EditAsync(1, 99);
 
         await service.DeployAsync<Change>(new() { Unlucky = 5, Rebuilds = true }, 3);
         await UntilAsync(() => service.HasLogged(3, "was rebuilt")
@@ -246,17 +242,9 @@ public class RepairTests
         return (await cluster[1].GetRequiredService<Engine>().ChangeReplicasAsync([cluster.PeerOf(3)], [])).Message;
     }
 
-    private static Task<string?> CompareAsync(Deployment service, uint replica) =>
+    internal static Task<string?> CompareAsync(Deployment service, uint replica) =>
         GroupRebuild.CheckAsync(service.EngineOf(replica), service[replica], default);
 
     private static Task LeadAsync(Deployment service, uint replica) => UntilAsync(async () =>
         (await service[replica].TransferLeadershipAsync(replica, TimeSpan.FromSeconds(5))).Refusal == default);
-
-    private static async Task EditAsync(Deployment service, uint replica)
-    {
-        await using var connection = new SqliteConnection($"Data Source={service.DatabaseOf(replica)};Pooling=False");
-        await connection.OpenAsync();
-        await using var edit = new SqliteCommand("UPDATE account SET balance = 99", connection);
-        Assert.Equal(1, await edit.ExecuteNonQueryAsync());
-    }
 }

@@ -1,0 +1,130 @@
+using System;
+using System.Collections.Generic;
+using System.Data.Common;
+using System.Runtime.InteropServices;
+using System.Text;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Releases;
+using static CoreEngine.Sqlite.Sqlite3;
+using static CoreEngine.Typed.Codecs.JsonTree;
+
+namespace CoreEngine.Sqlite;
+
+/// <summary>Hashes the rows that commands write, through SQLite's preupdate hook.</summary>
+/// <remarks>Two versions of SQLite may report the same change differently, so their hashes are not compared.</remarks>
+internal sealed unsafe class ChangedRows : IDisposable
+{
+    private const int Delete = 9, Integer = 1, Float = 2, Null = 5;
+
+    private readonly Func<bool> _isCommand;
+    private readonly nint _self;
+
+    /// <summary>The tables in which a virtual table keeps its index, whose layout depends on its history.</summary>
+    private List<byte[]> _indexTables = [];
+
+    /// <summary>A sum, so that the order in which a statement visits its rows does not count.</summary>
+    private ulong _hash;
+
+    internal ChangedRows(nint db, Func<bool> isCommand)
+    {
+        (_isCommand, _self) = (isCommand, (nint)GCHandle.Alloc(this));
+        _ = Preupdate.Hook(db, (delegate* unmanaged<nint, nint, int, nint, nint, long, long, void>)&OnChange, _self);
+    }
+
+    /// <summary>The hook is an option of SQLite's build.</summary>
+    internal static bool IsSupported => Has("preupdate_hook");
+
+    internal void Load(DbConnection connection) => _indexTables = connection.Query(
+        "SELECT name FROM pragma_table_list WHERE type = 'shadow' AND name NOT GLOB '*_content'",
+        static row => Encoding.UTF8.GetBytes(row.GetString(0)));
+
+    /// <summary>Returns the hash of the changes since the last call.</summary>
+    internal Fingerprint Take()
+    {
+        (ulong hash, _hash) = (_hash, 0);
+        return Fingerprint.OfState((ulong)Preupdate.Version, hash ^ (hash >> 32), isWhole: false);
+    }
+
+    /// <summary>Call it after closing the connection.</summary>
+    public void Dispose() => ((GCHandle)_self).Free();
+
+    [UnmanagedCallersOnly]
+    private static void OnChange(nint self, nint db, int action, nint database, nint table, long before, long after)
+    {
+        var rows = (ChangedRows)((GCHandle)self).Target!;
+        if (!rows._isCommand() || !Bytes(database).SequenceEqual("main"u8) || rows.IsIndex(Bytes(table)))
+        {
+            return;
+        }
+
+        ulong hash = unchecked(Mix(Mix(Crc32C.Compute(Bytes(table), (uint)action), (ulong)before), (ulong)after));
+
+        // A deleted row without a rowid is known by its first column. A later one may have been added with a default,
+        // which only a restored file stores.
+        int columns = action != Delete ? Preupdate.Count(db) : before == 0 ? 1 : 0;
+        for (int column = 0; column < columns; column++)
+        {
+            nint value = 0;
+            int code = action == Delete ? Preupdate.Old(db, column, &value) : Preupdate.New(db, column, &value);
+            hash = Mix(hash, code == 0 && value != 0 ? HashOf(value) : 0);
+        }
+
+        rows._hash = unchecked(rows._hash + hash);
+    }
+
+    private static ulong HashOf(nint value)
+    {
+        int type = Api.ValueType(value);
+        if (type is Integer or Float)
+        {
+            // SQLite may store a whole REAL as an integer.
+            (long whole, double real) = (Api.ValueInt64(value), Preupdate.ValueDouble(value));
+            return type == Integer || real == whole ? unchecked((ulong)whole) : BitConverter.DoubleToUInt64Bits(real);
+        }
+
+        // The pointer is valid for that many bytes until the hook returns.
+        void* bytes = type == Null ? null : Preupdate.ValueBlob(value);
+        int length = bytes is null ? 0 : Preupdate.ValueBytes(value);
+        return Mix((ulong)type, Crc32C.Compute(new ReadOnlySpan<byte>(bytes, length), (uint)length));
+    }
+
+    private bool IsIndex(ReadOnlySpan<byte> table)
+    {
+        foreach (byte[] name in _indexTables)
+        {
+            if (table.SequenceEqual(name))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Apart from <see cref="Api"/>, because a library may lack these.</summary>
+    private static class Preupdate
+    {
+        internal static readonly int Version = ((delegate* unmanaged<int>)Find("libversion_number"))();
+
+        internal static readonly delegate* unmanaged<nint, void*, nint, nint> Hook =
+            (delegate* unmanaged<nint, void*, nint, nint>)Find("preupdate_hook");
+
+        internal static readonly delegate* unmanaged<nint, int> Count =
+            (delegate* unmanaged<nint, int>)Find("preupdate_count");
+
+        internal static readonly delegate* unmanaged<nint, int, nint*, int> Old =
+            (delegate* unmanaged<nint, int, nint*, int>)Find("preupdate_old");
+
+        internal static readonly delegate* unmanaged<nint, int, nint*, int> New =
+            (delegate* unmanaged<nint, int, nint*, int>)Find("preupdate_new");
+
+        internal static readonly delegate* unmanaged<nint, double> ValueDouble =
+            (delegate* unmanaged<nint, double>)Find("value_double");
+
+        internal static readonly delegate* unmanaged<nint, void*> ValueBlob =
+            (delegate* unmanaged<nint, void*>)Find("value_blob");
+
+        internal static readonly delegate* unmanaged<nint, int> ValueBytes =
+            (delegate* unmanaged<nint, int>)Find("value_bytes");
+    }
+}

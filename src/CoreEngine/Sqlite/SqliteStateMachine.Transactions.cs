@@ -1,0 +1,240 @@
+using System;
+using System.Collections.Generic;
+using System.Data.Common;
+using System.Numerics;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Generated;
+using CoreEngine.Protocol.Releases;
+using CoreEngine.Sqlite;
+using CoreEngine.Typed;
+
+namespace CoreEngine;
+
+/// <content>The transaction of a batch or a migration.</content>
+public abstract partial class SqliteStateMachine<TCommand, TReply>
+{
+    /// <summary>After this many exceptions, ever fewer are logged.</summary>
+    private const long LoggedFailures = 16;
+
+    /// <summary>The rejections' digest before the current command.</summary>
+    private ulong _history;
+    private (long Count, ulong Index) _failures;
+
+    (Fingerprint Rows, ulong History) IVotingMachine.TakeChanges() =>
+        (Runner.TakeChanges(), Interlocked.Exchange(ref _history, RejectionDigest));
+
+    /// <summary>Runs a batch's transaction, and rolls it back if that fails.</summary>
+    private async ValueTask CommitAsync(PersistentBatch batch, CancellationToken cancellationToken)
+    {
+        try
+        {
+            ulong digest = RejectionDigest;
+            HeldTransaction? held = Rules.Secret is null ? null : batch.Held;
+            do
+            {
+                if (batch.Rise is { } rise)
+                {
+                    Migrate(rise, held);
+                }
+                else
+                {
+                    await ApplyBatchAsync(batch, held, cancellationToken).ConfigureAwait(false);
+                }
+            }
+            while (held is not null && !await IsAcceptedAsync(held, digest).ConfigureAwait(false));
+
+            Runner.ExecutePrepared(
+                """
+                REPLACE INTO coreengine_progress VALUES ($1, $2);
+                DELETE FROM coreengine_progress WHERE idx < $3;
+                UPDATE coreengine_state SET digest = $4 WHERE digest <> $4;
+                COMMIT
+                """,
+                (long)batch.LastIndex,
+                batch.CreateRecord(),
+                batch is { Commands.Count: 0, Rise: null, KeepFrom: 0 } ? Unused : (long)batch.KeepFrom,
+                unchecked((long)RejectionDigest));
+        }
+        catch
+        {
+            // The rollback may undo a schema change.
+            _isReset = false;
+            throw;
+        }
+        finally
+        {
+            Runner.ExecutePrepared(SqlCommands.EndTransaction);
+        }
+    }
+
+    /// <summary>Waits for the group's vote. Unless that accepts the transaction, it is rolled back.</summary>
+    private async ValueTask<bool> IsAcceptedAsync(HeldTransaction held, ulong digest)
+    {
+        Ruling ruling = await held;
+        if (ruling == Ruling.Commit)
+        {
+            return true;
+        }
+
+        RejectionDigest = digest;
+        RollBack();
+        for (; ruling == Ruling.Yield; ruling = await held)
+        {
+            Runner.Enter().Dispose();
+            held.RunQueries();
+            _ = Runner.Enter();
+            PrepareConnection();
+        }
+
+        return ruling == Ruling.Abort ? throw new OperationCanceledException() : false;
+    }
+
+    private void RollBack()
+    {
+        Connection.RollBack();
+        _isReset = false;
+        PrepareConnection();
+    }
+
+    private void BeginAttempt(HeldTransaction? held)
+    {
+        held?.BeginAttempt();
+        _ = ((IVotingMachine)this).TakeChanges();
+    }
+
+    /// <summary>A ROLLBACK constraint undoes the whole batch. It then starts again without that command.</summary>
+    /// <remarks>Replicas differ in whether they try a batch without savepoints. So nothing is kept of an attempt in
+    /// which a savepoint would have mattered, not even the rejection.</remarks>
+    private async ValueTask ApplyBatchAsync(
+        PersistentBatch batch, HeldTransaction? held, CancellationToken cancellationToken)
+    {
+        SqlScope scope = Rules.IsStrict ? SqlScope.Command : SqlScope.Lenient;
+        (ulong digest, Dictionary<ulong, CommandRejectedException> rejections) = (RejectionDigest, []);
+        Func<TCommand, CommandContext, TReply> apply = Apply;
+        for (bool isLost = true; isLost;)
+        {
+            (isLost, RejectionDigest) = (false, digest);
+            BeginAttempt(held);
+            bool hasSavepoints = scope != SqlScope.Command || batch.Commands.Count == 1 || !Runner.MayOmitSavepoints;
+            Runner.ExecutePrepared("BEGIN IMMEDIATE");
+            try
+            {
+                await ApplyCommandsAsync(batch, (command, context) =>
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    held?.Names[context.Index % CommandOutcome.Window] = (command as Invocation)?.Name;
+                    try
+                    {
+                        return held?.Failed.GetValueOrDefault(context.Index) is { } reason
+                            ? throw new CommandRejectedException(reason)
+                            : rejections.TryGetValue(context.Index, out CommandRejectedException? known) ? throw known
+                            : new(Runner.Run(scope, context, command, apply, hasSavepoints));
+                    }
+                    catch (CommandRejectedException rejection) when (Runner.TakeRollback())
+                    {
+                        isLost = true;
+                        _ = hasSavepoints && rejections.TryAdd(context.Index, rejection);
+                        throw new OperationCanceledException();
+                    }
+                    catch (CommandFailedException failure)
+                    {
+                        held?.Thrown.Add(context.Index);
+                        LogFailure(context.Index, failure.InnerException!);
+                        throw;
+                    }
+                }).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (isLost)
+            {
+                Connection.RollBack();
+            }
+        }
+    }
+
+    /// <summary>The caller gets no stack trace, so the log has it.</summary>
+    private void LogFailure(ulong index, Exception error)
+    {
+        if (index > _failures.Index)
+        {
+            _failures = (_failures.Count + 1, index);
+            if (_failures.Count <= LoggedFailures || BitOperations.IsPow2(_failures.Count))
+            {
+                LogWarning($"rejected the command at index {index}, which threw (failure {_failures.Count}): {error}");
+            }
+        }
+    }
+
+    /// <summary>Leaves a transaction open, which is empty if the rise has failed.</summary>
+    private void Migrate(VersionRise rise, HeldTransaction? held)
+    {
+        ulong index = rise.Context.Index;
+        BeginAttempt(held);
+        held?.Names[index % CommandOutcome.Window] = null;
+        rise.Failure = held?.Failed.GetValueOrDefault(index) ?? TryMigrate(rise, held);
+        if (rise.Failure is not null)
+        {
+            RollBack();
+            Runner.ExecutePrepared("BEGIN IMMEDIATE");
+        }
+
+        ((IReleasedMachine)this).Outcomes?.Add(
+            rise.Context, [(byte)(rise.Failure is null ? CommandStatus.Applied : CommandStatus.Rejected)], null);
+    }
+
+    /// <returns>Null, or what has failed.</returns>
+    private string? TryMigrate(VersionRise rise, HeldTransaction? held)
+    {
+        int version = rise.Context.ApplicationVersion;
+        List<KeyValuePair<int, string>> migrations = Record.Migrations(rise.PreviousVersion, version);
+        bool checksKeys = migrations is not [] && Connection.Column<long>("PRAGMA foreign_keys") is [1];
+        _isReset = false;
+        _ = Connection.Execute(checksKeys ? "PRAGMA foreign_keys = 0; BEGIN IMMEDIATE" : "BEGIN IMMEDIATE");
+        string step = $"Version {version}";
+        try
+        {
+            if (held is not null && version > ApplicationVersion)
+            {
+                throw new InvalidOperationException("This release does not declare it.");
+            }
+
+            foreach ((int number, string sql) in migrations)
+            {
+                step = $"Migration {number}";
+                _ = Runner.Run(SqlScope.Command, rise.Context, Connection, (db, _) => db.Execute(sql));
+                Record.Add(Connection, number);
+                CheckForeignKeys(checksKeys);
+                Runner.ContinueEntry();
+            }
+
+            step = $"OnVersionRaised for version {version}";
+            _ = Runner.Run(SqlScope.Command, rise.Context, rise, (it, _) =>
+            {
+                Raise(it);
+                return 0;
+            });
+            Record.Add(Connection, version);
+            CheckForeignKeys(checksKeys);
+            return null;
+        }
+        catch (Exception error) when (error is DbException or CommandRejectedException or InvalidOperationException)
+        {
+            _ = Runner.TakeRollback();
+            string failure = $"{step} failed and changed nothing: {error.Message.TrimEnd('.')}.";
+            held?.Thrown.Add(rise.Context.Index);
+            return Rules.Secret is not null && !SqlErrors.IsLocal(error)
+                ? failure
+                : throw new InvalidOperationException($"{failure} Deploy a release that corrects it.", error);
+        }
+    }
+
+    private void CheckForeignKeys(bool isEnabled)
+    {
+        const string Orphans = "SELECT * FROM pragma_foreign_key_check LIMIT 1";
+        if (isEnabled && Connection.Query(Orphans, static row => (row[0], row[2])) is [var (child, parent)])
+        {
+            throw new InvalidOperationException($"A row of {child} refers to a missing row of {parent}.");
+        }
+    }
+}

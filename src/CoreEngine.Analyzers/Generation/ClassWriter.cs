@@ -111,8 +111,8 @@ internal sealed class ClassWriter(Unit unit)
             0,
             $"model.Configure({Code.Of(unit.KeepsJsonFormat)}, {Code.Of(unit.RestoresCopies)}, {UndoesAssignments()}, "
             + $"{unit.Reads}, {unit.Writes});");
-        members.AddRange(methods.Select(static it => it.IsAlarm
-            ? $"model.AddAlarm(Methods.@{it.Symbol.Name}, () => this.@{it.Due});"
+        members.AddRange(methods.Select(it => it.IsAlarm
+            ? new AlarmModel(unit, it).Declare(IsTransactional)
             : $"model.AddMethod(Methods.@{it.Symbol.Name});"));
         string parent = HasEngineBase ? "" : " : global::CoreEngine.Generated.ReplicatedClass";
         return Code.Block(

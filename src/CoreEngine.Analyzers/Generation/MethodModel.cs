@@ -15,12 +15,13 @@ internal sealed class MethodModel(IMethodSymbol method)
 
     internal bool IsAlarm => method.IsMarked("Alarm");
 
-    internal string? Due => method.Attribute("Alarm")?.ConstructorArguments.FirstOrDefault().Value as string;
-
     internal string StoredName => Code.GivenName(method) ?? method.Name;
 
-    /// <summary>The parameters that a caller passes.</summary>
-    internal IParameterSymbol[] Parameters { get; } = [.. method.Parameters.Where(static it => !IsContext(it))];
+    /// <summary>The parameters that a caller passes. For the alarm of a row, that is its key.</summary>
+    internal IParameterSymbol[] Parameters { get; } =
+    [
+        .. method.Parameters.Where(static it => !IsContext(it)).Take(AlarmModel.TableOf(method) is null ? int.MaxValue : 1),
+    ];
 
     internal string Access => method.DeclaredAccessibility == Accessibility.Public ? "public" : "internal";
 
@@ -54,7 +55,7 @@ internal sealed class MethodModel(IMethodSymbol method)
             (!isUnwrapped || (Parameters.Length, StoredName, all.Count(static it => !it.IsQuery)) is (1, "", 1),
                 "has a parameter without a stored name. It must then have no other, be the only command, and have "
                 + "[StoredAs(\"\")] itself."),
-            .. IsAlarm ? RulesOfAlarm(unit) : RulesOfCall(unit),
+            .. IsAlarm ? new AlarmModel(unit, this).Rules() : RulesOfCall(unit),
         ];
         return rules.All(it => unit.Require(it.Holds, method, it.Rule));
     }
@@ -90,18 +91,19 @@ internal sealed class MethodModel(IMethodSymbol method)
             $"/// <summary>The stored name and the serializers of <c>{method.Name}</c>.</summary>",
             $"{Access} static {type} @{method.Name} {{ get; }} = "
                 + $"new {type}({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
-                + $"static (machine, it, context) => {Body($"(({Code.Of(unit.Type)})machine)")})"
+                + $"static (machine, it, context) => {Body(unit)})"
                 + $"{(FreesMemory(unit.Project) ? " { FreesMemory = true }" : "")}"
                 + Rejections.Write(unit, this)
                 + $"{(unit.Reads is "null" ? "" : $".Convert({unit.Reads}, {unit.Writes})")};",
         ];
     }
 
-    private static bool IsContext(IParameterSymbol parameter) =>
+    internal static bool IsContext(IParameterSymbol parameter) =>
         parameter.Type.FullName() is "CoreEngine.CommandContext";
 
     private static string StoredNameOf(IParameterSymbol parameter) =>
-        Code.GivenName(parameter) ?? Code.Capitalized(parameter.Name);
+        AlarmModel.TableOf(parameter.ContainingSymbol) is not null ? "Key"
+        : Code.GivenName(parameter) ?? Code.Capitalized(parameter.Name);
 
     /// <summary>A record has these members itself.</summary>
     private static string PropertyOf(IParameterSymbol parameter) => Code.Capitalized(parameter.Name) switch
@@ -142,26 +144,14 @@ internal sealed class MethodModel(IMethodSymbol method)
             "is a query, which has no CommandContext. Pass the time as an argument."),
     ];
 
-    private (bool, string)[] RulesOfAlarm(Unit unit)
+    private string Body(Unit unit)
     {
-        ISymbol? due = unit.Type.SelfAndBases().SelectMany(it => it.GetMembers(Due ?? "")).FirstOrDefault();
-        ITypeSymbol? type = (due as IPropertySymbol)?.Type ?? (due as IFieldSymbol)?.Type;
-        return
-        [
-            (method.ReturnsVoid && Parameters.Length == 0,
-                "is an alarm, which takes only a CommandContext and is void."),
-            (due is { IsStatic: false } && type.WithoutNullable().FullName() is "System.DateTimeOffset",
-                "must name an instance property or field of type DateTimeOffset? in [Alarm]."),
-            (unit.CanUse(method) && unit.CanUse(due ?? method), "and its due time must be protected in a base class."),
-        ];
-    }
-
-    private string Body(string machine)
-    {
-        IEnumerable<string> values =
-            method.Parameters.Select(static it => IsContext(it) ? "context" : $"it.{PropertyOf(it)}");
+        string machine = $"(({Code.Of(unit.Type)})machine)";
+        IEnumerable<string> values = method.Parameters.Select(
+            it => IsContext(it) ? "context" : Parameters.Any(it.Is) ? $"it.{PropertyOf(it)}" : "row");
         string call = $"{machine}.@{method.Name}({Code.List(values)})";
-        string guard = IsAlarm ? $"if ({machine}.@{Due} <= context.Time) " : "";
+        string? key = Parameters.Select(static it => $"it.{PropertyOf(it)}").FirstOrDefault();
+        string guard = IsAlarm ? $"if ({new AlarmModel(unit, this).Guard(machine, key)}) " : "";
         return method.ReturnsVoid ? $"{{ {guard}{call}; return default; }}" : call;
     }
 }

@@ -6,15 +6,17 @@ using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Generated;
 
-/// <param name="Due">Reads the state, so it runs as a query.</param>
+/// <param name="Due">Reads the given instance, so it runs as a query.</param>
 /// <param name="ProposeAsync">The command does nothing unless it is due by its own timestamp. So neither a repeat nor
 /// a deposed leader can run an alarm early.</param>
 internal sealed record Alarm(
     string Name,
-    Func<DateTimeOffset?> Due,
+    Func<object, DateTimeOffset?> Due,
+    Func<Invocation> Bind,
     Func<Group, CancellationToken, ValueTask<CommandResult<ValueTuple>>> ProposeAsync)
 {
     private volatile AlarmProgress? _progress;
@@ -31,19 +33,24 @@ internal sealed record Alarm(
 internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
 {
     /// <summary>Of timers, and of a command's timestamp.</summary>
-    private static readonly TimeSpan Resolution = TimeSpan.FromMilliseconds(1);
+    internal static readonly TimeSpan Resolution = TimeSpan.FromMilliseconds(1);
 
     /// <summary>Timers do not follow a wall clock that is set forward.</summary>
     private static readonly TimeSpan SleepMax = TimeSpan.FromHours(1);
 
     /// <summary>A HotStuff leader may be idle or lying, so each member steps in this long after the one before it.
     /// </summary>
-    private static readonly TimeSpan Stagger = TimeSpan.FromSeconds(1);
+    internal static readonly TimeSpan Stagger = TimeSpan.FromSeconds(1);
 
     private readonly Group _group = new(runtime);
 
     /// <summary>By alarm. Shard's thread only.</summary>
     private readonly SortedDictionary<string, string> _problems = new(StringComparer.Ordinal);
+
+    /// <summary>The only place where alarms read the time of day.</summary>
+    internal DateTimeOffset Now => model.Time.GetUtcNow();
+
+    private RowMachine? Rows => runtime.Sessions.Rows as RowMachine;
 
     private bool HasLeader => runtime.Options.Protocol.TrustsPeers;
 
@@ -52,7 +59,9 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
 
     /// <summary>Runs a group's alarms, if it has any, from when it opens until it stops.</summary>
     internal static ValueTask<Group> StartWhenOpen(ValueTask<Group> opening, IStateMachine machine) =>
-        ReplicatedModel.Of(machine) is { Alarms.Count: > 0 } model ? StartAsync(opening, model) : opening;
+        ReplicatedModel.Of(machine) is { } model && model.Alarms.Count + model.RowAlarms.Count > 0
+            ? StartAsync(opening, model)
+            : opening;
 
     private static async ValueTask<Group> StartAsync(ValueTask<Group> opening, ReplicatedModel model)
     {
@@ -64,64 +73,69 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private async Task RunAsync()
     {
         using var stop = new CancellationTokenSource();
-        Task all = Task.WhenAll(model.Alarms.Select(alarm => KeepAsync(alarm, stop.Token)));
+        Task all = Task.WhenAll(
+        [
+            .. model.Alarms.Select(it => KeepAsync(it.Name, lost => WatchAsync(it, lost), stop.Token)),
+            .. model.RowAlarms.Select(
+                it => KeepAsync(it.Name, lost => new RowAlarmLoop(this, _group, Rows!, it).RunAsync(lost), stop.Token)),
+        ]);
         _ = await _group.Stopped.ConfigureAwait(false);
         await stop.CancelAsync().ConfigureAwait(false);
         await all.ConfigureAwait(false);
     }
 
-    private async Task KeepAsync(Alarm alarm, CancellationToken stop)
+    private async Task KeepAsync(string name, Func<CancellationToken, Task> watch, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
         {
             try
             {
-                await WatchAsync(
-                    alarm,
-                    HasLeader ? (await _group.WaitForLeadershipAsync(stop).ConfigureAwait(false)).Lost : stop)
+                await watch(HasLeader ? (await _group.WaitForLeadershipAsync(stop).ConfigureAwait(false)).Lost : stop)
                     .ConfigureAwait(false);
             }
             catch (OperationCanceledException)
             {
-                Report(alarm, null);
+                Report(name, null);
             }
-            catch (InvalidOperationException)
+            catch (Exception error)
             {
-                // The group has stopped, or this replica was removed and may be added again.
+                // The group has stopped, this replica was removed and may be added again, or its state is unreadable.
+                Report(name, error is InvalidOperationException ? null : $"cannot run: {error.Message}");
                 await Ambient.Delay(AlarmAttempts.BackoffMax, stop)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                Report(name, null);
             }
 
-            alarm.Progress = null;
+            model.Alarms.Find(it => it.Name == name)?.Progress = null;
         }
     }
 
     /// <summary>Ends only when it is cancelled.</summary>
     private async Task WatchAsync(Alarm alarm, CancellationToken lost)
     {
-        var attempts = new AlarmAttempts(alarm);
+        var attempts = new AlarmAttempts(alarm, isAtomic: Rows is not null);
         DateTimeOffset proposed = default;
         for (string? reported = null; ;)
         {
             (ulong applied, long start) = (_group.Frontiers.Applied, MonotonicClock.Now());
             var read = await _group.QueryAsync<IStateMachine, Alarm, (DateTimeOffset?, string?)>(
-                static (_, it) => ReadDue(it), alarm, Read.Local, lost).ConfigureAwait(false);
+                static (machine, it) => ReadDue(it, machine), alarm, Read.Local, lost).ConfigureAwait(false);
             (DateTimeOffset? due, string? problem) = read.IsGranted ? read.Value : default;
             if (read.IsGranted)
             {
-                attempts.Observe(due, Ambient.UtcNow);
+                attempts.Observe(due, Now);
             }
 
             problem ??= attempts.Problem;
             if (problem != reported)
             {
-                Report(alarm, reported = problem);
+                Report(alarm.Name, reported = problem);
             }
 
             TimeSpan? left = read.IsGranted ? TimeLeft(attempts, due, proposed) : Stagger;
             if (left <= TimeSpan.Zero)
             {
-                proposed = Ambient.UtcNow - Resolution;
+                proposed = Now - Resolution;
                 attempts.Record(await alarm.ProposeAsync(_group, lost).ConfigureAwait(false));
                 continue;
             }
@@ -135,7 +149,7 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private TimeSpan? TimeLeft(AlarmAttempts attempts, DateTimeOffset? due, DateTimeOffset proposed)
     {
         TimeSpan? left = attempts.IsRepeat ? TimeSpan.Zero
-            : Paced(due, proposed) - Ambient.UtcNow + Lateness + Resolution;
+            : Paced(due, proposed) - Now + Lateness + Resolution;
         return attempts.Backoff is { } backoff && backoff > left ? backoff : left;
     }
 
@@ -143,11 +157,11 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private static DateTimeOffset? Paced(DateTimeOffset? due, DateTimeOffset proposed) =>
         due >= proposed && due < proposed + AlarmAttempts.BackoffMin ? proposed + AlarmAttempts.BackoffMin : due;
 
-    private static (DateTimeOffset? Due, string? Problem) ReadDue(Alarm alarm)
+    private static (DateTimeOffset? Due, string? Problem) ReadDue(Alarm alarm, object machine)
     {
         try
         {
-            return (alarm.Due(), null);
+            return (alarm.Due(machine), null);
         }
         catch (Exception error)
         {
@@ -157,7 +171,7 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     }
 
     /// <summary>Waits for a change of the state, or until the time is up. Without one, no timer runs.</summary>
-    private async Task SleepAsync(ulong applied, TimeSpan pause, TimeSpan? left, CancellationToken lost)
+    internal async Task SleepAsync(ulong applied, TimeSpan pause, TimeSpan? left, CancellationToken lost)
     {
         using var wake = CancellationTokenSource.CreateLinkedTokenSource(lost);
         if (left is { } time)
@@ -171,13 +185,13 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     }
 
     /// <remarks>A group that has stopped reports nothing but its fault.</remarks>
-    private void Report(Alarm alarm, string? problem) => runtime.Inbox.Post(
+    internal void Report(string name, string? problem) => runtime.Inbox.Post(
         () =>
         {
-            _ = _problems.Remove(alarm.Name);
+            _ = _problems.Remove(name);
             if (problem is not null)
             {
-                _problems[alarm.Name] = $"the alarm '{alarm.Name}' {problem}";
+                _problems[name] = $"the alarm '{name}' {problem}";
             }
 
             runtime.Context.ClearProblem(LogEvent.AlarmFailing);

@@ -5,7 +5,8 @@ namespace CoreEngine.Generated;
 
 /// <summary>Counts an alarm's failures in a row, and derives its backoff and its problem from them.</summary>
 /// <remarks>It lasts for one leadership, and only that alarm's loop uses it.</remarks>
-internal sealed class AlarmAttempts(Alarm alarm)
+/// <param name="isAtomic">A rejected run changes nothing.</param>
+internal sealed class AlarmAttempts(Alarm alarm, bool isAtomic)
 {
     internal static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(25);
     internal static readonly TimeSpan BackoffMax = TimeSpan.FromSeconds(10);
@@ -63,7 +64,7 @@ internal sealed class AlarmAttempts(Alarm alarm)
 
     private void Judge(CommandResult<ValueTuple> result, bool hasMoved)
     {
-        bool isRejected = result.Status == CommandStatus.Rejected;
+        bool isRejected = result.Status == CommandStatus.Rejected && !(isAtomic && hasMoved);
 
         // The first run for a due time is not measured, so an alarm that moves it pays nothing.
         string? cause = isRejected ? result.Error ?? "it was rejected"

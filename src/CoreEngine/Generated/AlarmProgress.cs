@@ -6,9 +6,9 @@ namespace CoreEngine.Generated;
 
 /// <summary>Decides whether an alarm gets anywhere while its due time stays the same. It is for one such time.
 /// </summary>
-/// <remarks>It compares the state before and after a run, on this replica only, so other commands do not count and no
-/// replicated state depends on it. <see cref="Run"/> is for the state machine's thread, and the rest for the clock.
-/// </remarks>
+/// <remarks>A transaction says whether it has changed anything. Any other run is between two marks of the state, on
+/// this replica only. So other commands do not count, and no replicated state depends on it. <see cref="FindStall"/> is
+/// for the clock, and the rest for the thread that runs commands.</remarks>
 internal sealed class AlarmProgress
 {
     /// <summary>Most alarms change the start of a collection, or a counter. That much is compared in every run.
@@ -32,6 +32,13 @@ internal sealed class AlarmProgress
     /// <summary>What those runs have added.</summary>
     private long _growth;
     private long _runsMax = RunsMax;
+
+    /// <summary>The limit for transactions, which allows a run for each row that there was at first.</summary>
+    private long? _transactionsMax;
+
+    /// <summary>Takes the outcome of a run as a transaction.</summary>
+    internal void Executed(bool hasChanged, long rows) =>
+        Volatile.Write(ref _latest, new(hasChanged, 0, rows, IsWhole: true, 0) { IsTransaction = true });
 
     /// <summary>Runs the alarm's command between two marks.</summary>
     /// <param name="mark">Takes the most bytes to read of each field.</param>
@@ -60,6 +67,15 @@ internal sealed class AlarmProgress
             return Idle;
         }
 
+        if (sample.IsTransaction)
+        {
+            _transactionsMax ??= sample.ItemsMax + RunsMax;
+            return !sample.HasChanged ? Idle
+                : ++_runs > _transactionsMax ? $"its method has run over {_transactionsMax} times, and must move that "
+                    + "time on, or do more in each run"
+                : null;
+        }
+
         if (sample.IsWhole)
         {
             (_lastWhole, _runsMax) = (sample, long.Clamp(sample.ItemsMax - _growth, RunsMin, RunsMax));
@@ -78,5 +94,8 @@ internal sealed class AlarmProgress
             : null;
     }
 
-    private sealed record Sample(bool HasChanged, long Growth, long ItemsMax, bool IsWhole, long RestsUntilNs);
+    private sealed record Sample(bool HasChanged, long Growth, long ItemsMax, bool IsWhole, long RestsUntilNs)
+    {
+        internal bool IsTransaction { get; init; }
+    }
 }

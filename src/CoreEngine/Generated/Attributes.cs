@@ -72,6 +72,10 @@ public sealed class AlarmAttribute(string due) : Attribute
 {
     /// <summary>The member that holds the next time.</summary>
     public string Due => due;
+
+    /// <summary>The name of a table. Each of its rows then has the alarm, <see cref="Due"/> is a member of the row, and
+    /// the method takes the key and the row.</summary>
+    public string? Table { get; set; }
 }
 
 /// <summary>Keeps a field, a property or a constructor parameter out of the state, such as a logger.</summary>

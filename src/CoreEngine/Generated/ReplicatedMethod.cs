@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Codecs;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Generated;
 
@@ -67,6 +68,10 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     Type IDeclaredMethod.ResultType => typeof(TResult);
 
     DeclaredRejection[] IDeclaredMethod.Rejections => Rejections;
+
+    /// <summary>It is an alarm of the whole class, whose clock wants to know whether a run has changed anything.
+    /// </summary>
+    internal bool IsClassAlarm { get; set; }
 
     internal DeclaredRejection[] Rejections => _replies.Rejections;
 
@@ -188,8 +193,15 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
 
         internal override void WriteCall(JsonSink sink) => method._calls.Write(sink, Arguments);
 
-        internal override void Run(object machine, in CommandContext context) =>
+        internal override void Run(object machine, in CommandContext context)
+        {
+            if (method.IsClassAlarm)
+            {
+                RowTransaction.Current?.Alarm = method.Name;
+            }
+
             _result = method._run(machine, Arguments, context);
+        }
 
         internal override void WriteResult(IBufferWriter<byte> writer, bool sorts, bool names) =>
             method._replies.WriteReply(_result, writer, sorts, names);

@@ -20,7 +20,6 @@ namespace CoreEngine.Generated;
 public sealed partial class ReplicatedModel : IAlarms
 {
     private readonly List<ICommand> _commands = [];
-    private readonly List<Func<Invocation>> _alarmCalls = [];
     private readonly CodecFormat<Invocation> _calls;
     private bool _restoresCopies;
     private bool? _undoesAssignments;
@@ -49,8 +48,6 @@ public sealed partial class ReplicatedModel : IAlarms
 
     /// <summary>Null for a class whose commands run on every replica.</summary>
     internal RowSchema? Schema { get; private set; }
-
-    internal List<Alarm> Alarms { get; } = [];
 
     /// <summary>The commands and queries by their stored names. Only the group itself proposes an alarm.</summary>
     internal Dictionary<string, INamedMethod> Callable { get; } = [];
@@ -125,15 +122,6 @@ public sealed partial class ReplicatedModel : IAlarms
         }
     }
 
-    /// <summary>Declares a command that is proposed when a time has passed.</summary>
-    public void AddAlarm<TArguments>(ReplicatedMethod<TArguments, ValueTuple> method, Func<DateTimeOffset?> due)
-        where TArguments : struct
-    {
-        _commands.Add(method);
-        _alarmCalls.Add(() => method.Bind(default));
-        Alarms.Add(new(method.Name, due, (group, token) => ProposeAsync(group, method, default, default, token)));
-    }
-
     /// <summary>Runs a command, and returns it with its result.</summary>
     public Invocation Apply(Invocation command, in CommandContext context)
     {
@@ -159,9 +147,9 @@ public sealed partial class ReplicatedModel : IAlarms
     /// <remarks>A base class may put its own bytes before a call.</remarks>
     string? IAlarms.Find(ReadOnlySpan<byte> command)
     {
-        foreach (Func<Invocation> bind in _alarmCalls)
+        foreach (Alarm alarm in Alarms)
         {
-            (Invocation call, ArrayBufferWriter<byte> bytes) = (bind(), new());
+            (Invocation call, ArrayBufferWriter<byte> bytes) = (alarm.Bind(), new());
             _calls.Serialize(call, bytes);
             if (command.EndsWith(bytes.WrittenSpan))
             {

@@ -167,6 +167,11 @@ internal sealed class RowExecutor
             }
 
             WriteChanges(fields);
+            if (_transaction.Alarm is { } alarm)
+            {
+                int replyBytes = Varint.SizeOf((ulong)_reply.WrittenCount) + _reply.WrittenCount;
+                _schema.AlarmExecuted!(alarm, _changes.Length > replyBytes, _rows);
+            }
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

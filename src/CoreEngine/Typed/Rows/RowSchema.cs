@@ -31,6 +31,9 @@ internal sealed class RowSchema
     /// <summary>The tables' rows at that time, with <see cref="Own"/> as their layout. Never changed.</summary>
     internal RowVersion Initial { get; private set; } = null!;
 
+    /// <summary>Takes the name of an alarm of the class that has run, and whether it has changed the rows.</summary>
+    internal Action<string, bool, RowVersion>? AlarmExecuted { get; set; }
+
     /// <summary>Call it after the class's constructor. Repeating the call changes nothing.</summary>
     /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
     internal void Seal(IFieldRow fields, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations)
@@ -53,6 +56,12 @@ internal sealed class RowSchema
         (Initial, Direct, Fields, Migrations) = (direct.Rows, null, fields, migrations);
         _ = Own;
     }
+
+    /// <summary>A table's rows in a version that nobody changes.</summary>
+    internal RowTree TreeOf(RowVersion rows, int ordinal, out TablePlace place) =>
+        (place = LayoutOf(rows).Tables[ordinal]).Tree < 0 ? Initial.Trees[RowVersion.FirstTable + ordinal]
+        : place.Tree < rows.Trees.Count ? rows.Trees[place.Tree]
+        : new();
 
     internal RowLayout LayoutOf(RowVersion rows) => rows.Layout ??= new(Own, rows.Catalog);
 

@@ -38,10 +38,13 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
     /// <summary>The mutable objects in the rows that have been written. Two rows could not share one.</summary>
     internal Dictionary<object, bool> Seen { get; private set; } = new(ReferenceEqualityComparer.Instance);
 
+    /// <summary>Set if the command is an alarm of the class.</summary>
+    internal string? Alarm { get; set; }
+
     /// <summary>Any thread: makes the next use of a table throw, for good.</summary>
     internal void Abandon() => _isAbandoned = true;
 
-    internal void Begin(RowVersion rows) => Rows = rows;
+    internal void Begin(RowVersion rows) => (Rows, Alarm) = (rows, null);
 
     internal TableWork Open(TableCodec table)
     {

@@ -57,6 +57,8 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
 
     bool ICollection<KeyValuePair<TKey, TRow>>.IsReadOnly => false;
 
+    internal TableCodec<TKey, TRow> Codec => _codec!;
+
     private TableWork<TKey, TRow> Work
     {
         get

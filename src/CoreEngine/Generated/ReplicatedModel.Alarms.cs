@@ -1,0 +1,54 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.IO;
+
+namespace CoreEngine.Generated;
+
+// The declarations of alarms: those of the class, and those of a table's rows.
+public sealed partial class ReplicatedModel
+{
+    private TimeProvider? _time;
+
+    internal List<Alarm> Alarms { get; } = [];
+
+    internal List<RowAlarm> RowAlarms { get; } = [];
+
+    /// <summary>Decides which alarms are due.</summary>
+    internal TimeProvider Time
+    {
+        get => _time ?? Ambient.Time;
+        set => _time = value;
+    }
+
+    /// <summary>Declares a command that is proposed when a time has passed.</summary>
+    public void AddAlarm<TArguments>(ReplicatedMethod<TArguments, ValueTuple> method, Func<DateTimeOffset?> due)
+        where TArguments : struct => AddClassAlarm(method, _ => due());
+
+    /// <summary>The same for a class whose queries run on copies of the instance.</summary>
+    public void AddClassAlarm<TArguments>(
+        ReplicatedMethod<TArguments, ValueTuple> method, Func<object, DateTimeOffset?> due)
+        where TArguments : struct
+    {
+        method.IsClassAlarm = true;
+        _commands.Add(method);
+        Alarms.Add(new(
+            method.Name, due, () => method.Bind(default),
+            (group, token) => ProposeAsync(group, method, default, default, token)));
+        Schema?.AlarmExecuted ??= (name, hasChanged, rows) => Alarms.Find(it => it.Name == name)?.Progress?.Executed(
+            hasChanged, rows.Trees.Sum(static it => (long)it.Count));
+    }
+
+    /// <summary>Declares a command that is proposed for each row whose time has passed. It follows its table.</summary>
+    public void AddRowAlarm<TArguments, TKey, TRow>(
+        ReplicatedMethod<TArguments, ValueTuple> method,
+        Table<TKey, TRow> table,
+        Func<TKey, TArguments> arguments,
+        Func<TRow, DateTimeOffset?> due)
+        where TArguments : struct
+        where TKey : notnull
+    {
+        _commands.Add(method);
+        RowAlarms.Add(new RowAlarm<TArguments, TKey, TRow>(this, method, table.Codec, arguments, due));
+    }
+}

@@ -18,13 +18,17 @@ internal static class ClockRules
         "PeriodicTimer",
     ];
 
-    /// <summary>Where the wall clock is wanted: hybrid timestamps begin with it, lags are shown against it.</summary>
+    /// <summary>Where the wall clock is wanted: hybrid timestamps begin with it, lags are shown against it, and alarms
+    /// are due by it.</summary>
     private static readonly string[] WallPlaces =
     [
         "src/CoreEngine/Shards/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
         "src/CoreEngine/CommandContext.cs", "src/CoreEngine/Telemetry/SamplePublisher.cs",
         "src/CoreEngine/BackupSummary.cs", "src/CoreEngine/Backup/BackupReader.cs",
         "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",
+        "src/CoreEngine/Generated/Alarm.cs", "src/CoreEngine/Generated/AlarmAttempts.cs",
+        "src/CoreEngine/Generated/DueAlarms.cs", "src/CoreEngine/Generated/RowAlarm.cs",
+        "src/CoreEngine/Generated/ReplicatedModel.Alarms.cs",
     ];
 
     /// <summary>No file of the engine itself names another clock.</summary>

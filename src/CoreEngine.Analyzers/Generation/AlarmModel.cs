@@ -7,7 +7,9 @@ namespace CoreEngine.Analyzers.Generation;
 /// <summary>What an alarm adds to a command: its due time, and the table if each row has one.</summary>
 internal sealed class AlarmModel(Unit unit, MethodModel method)
 {
-    private readonly string? _due = method.Symbol.Attribute("Alarm")?.ConstructorArguments.FirstOrDefault().Value as string;
+    private readonly string? _due =
+        method.Symbol.Attribute("Alarm")?.ConstructorArguments.FirstOrDefault().Value as string;
+
     private readonly string? _table = TableOf(method.Symbol);
 
     private ISymbol? Table => MemberOf(unit.Type, _table);
@@ -52,15 +54,18 @@ internal sealed class AlarmModel(Unit unit, MethodModel method)
         _ => null,
     };
 
-    private static bool IsTime(ISymbol? member) => TypeOf(member).WithoutNullable().FullName() is "System.DateTimeOffset";
+    private static bool IsTime(ISymbol? member) =>
+        TypeOf(member).WithoutNullable().FullName() is "System.DateTimeOffset";
 
-    private bool CanRead(ISymbol? member) => member is null || unit.CanUse((member as IPropertySymbol)?.GetMethod ?? member);
+    private bool CanRead(ISymbol? member) =>
+        member is null || unit.CanUse((member as IPropertySymbol)?.GetMethod ?? member);
 
     private (bool, string)[] RulesOfClass() =>
     [
         (method.Symbol.ReturnsVoid && method.Parameters.Length == 0,
-            "is an alarm, which takes only a CommandContext and is void. For an alarm of each row, set Table in [Alarm]."),
-        (IsTime(MemberOf(unit.Type, _due)), "must name an instance property or field of type DateTimeOffset? in [Alarm]."),
+            "is an alarm, which takes only a CommandContext and is void. For one of each row, set Table in [Alarm]."),
+        (IsTime(MemberOf(unit.Type, _due)),
+            "must name an instance property or field of type DateTimeOffset? in [Alarm]."),
         (CanRead(method.Symbol) && CanRead(MemberOf(unit.Type, _due)),
             "and its due time must be protected in a base class."),
     ];

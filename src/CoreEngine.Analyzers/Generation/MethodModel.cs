@@ -20,7 +20,8 @@ internal sealed class MethodModel(IMethodSymbol method)
     /// <summary>The parameters that a caller passes. For the alarm of a row, that is its key.</summary>
     internal IParameterSymbol[] Parameters { get; } =
     [
-        .. method.Parameters.Where(static it => !IsContext(it)).Take(AlarmModel.TableOf(method) is null ? int.MaxValue : 1),
+        .. method.Parameters.Where(static it => !IsContext(it))
+            .Take(AlarmModel.TableOf(method) is null ? int.MaxValue : 1),
     ];
 
     internal string Access => method.DeclaredAccessibility == Accessibility.Public ? "public" : "internal";

@@ -97,8 +97,10 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget, CancellationToken token) =>
         call.Query is not { } query
             ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default))
-        : query.HasUnless ? WatchAsync(Bind(call, method, arguments, budget), query.Unless, budget, token)
-        : QueryAsync(Bind(call, method, arguments, budget), LevelOf(query), token);
+        : !query.HasUnless ? QueryAsync(Bind(call, method, arguments, budget), LevelOf(query), token)
+        : LiveCalls.Of(group) is { } live ? WatchRowsAsync(
+            call, Bind(call, method, arguments, budget), Join(live, call, method, arguments), budget, token)
+        : WatchAsync(Bind(call, method, arguments, budget), query.Unless, budget, token);
 
     private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal) =>
         ReplyOf(await proposal.ConfigureAwait(false));
@@ -135,6 +137,55 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         }
     }
 
+    /// <summary>The same for a transactional class. It wakes only for the rows that the query has read.</summary>
+    private async Task<Reply> WatchRowsAsync(
+        Call call, Func<IStateMachine, byte[]?> run, LiveCalls.Reader<SharedResult> reader, CallBudget budget,
+        CancellationToken token)
+    {
+        using LiveCalls.Reader<SharedResult> owned = reader;
+        while (budget.HasRoomForResult(_resultBytes[call.Method].Value))
+        {
+            QueryResult<SharedResult> read = await reader.ReadAsync(token).ConfigureAwait(false);
+            if (!read.IsGranted)
+            {
+                return ReplyOf(new QueryResult<byte[]?>(read.Point, null));
+            }
+
+            if (!call.Query.Unless.Span.SequenceEqual(read.Value.Hash))
+            {
+                Reply reply = read.Value.Json is { } json
+                    ? ReplyOf(new QueryResult<byte[]?>(read.Point, budget.TryHoldResult(json.Length) ? json : null))
+                    : await QueryAsync(run, Read.AtLeast(read.Point.Token), token).ConfigureAwait(false);
+                reply.Query?.PauseMs = (uint)reader.Pause.TotalMilliseconds;
+                return reply;
+            }
+
+            read.Value.Json = null;
+            if (await reader.WaitAsync(token).ConfigureAwait(false) is { Code: not RefusalCode.None } refusal)
+            {
+                return ReplyOf(new QueryResult<byte[]?>(ReadResult.Refused(refusal), null));
+            }
+        }
+
+        return new() { Declined = GrpcService.Busy };
+    }
+
+    private LiveCalls.Reader<SharedResult> Join(
+        LiveCalls live, Call call, INamedMethod method, ReadOnlySpan<byte> arguments)
+    {
+        (Func<IStateMachine, byte[]> run, StrongBox<int> last) =
+            (method.BindQuery(arguments), _resultBytes[call.Method]);
+        return live.Join(method, arguments, machine => new SharedResult(Measure(run(machine), last)));
+    }
+
+    private static byte[] Measure(byte[] json, StrongBox<int> last)
+    {
+        last.Value = json.Length;
+        return json.Length <= ClientLimits.ResultBytesMax ? json : throw new InvalidOperationException(
+            $"The query's result has {json.Length} bytes, and a client gets at most "
+            + $"{ClientLimits.ResultBytesMax}. Return it in pages.");
+    }
+
     /// <returns>A query whose result is null if the budget has no room for it.</returns>
     private Func<IStateMachine, byte[]?> Bind(
         Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget)
@@ -148,16 +199,16 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
                 return null;
             }
 
-            byte[] json = run(machine);
-            last.Value = json.Length;
-            if (json.Length > ClientLimits.ResultBytesMax)
-            {
-                throw new InvalidOperationException(
-                    $"The query's result has {json.Length} bytes, and a client gets at most "
-                    + $"{ClientLimits.ResultBytesMax}. Return it in pages.");
-            }
-
+            byte[] json = Measure(run(machine), last);
             return budget.TryHoldResult(json.Length) ? json : null;
         };
+    }
+
+    private sealed class SharedResult(byte[] json)
+    {
+        internal byte[] Hash { get; } = SHA256.HashData(json);
+
+        /// <summary>Dropped as soon as a call waits for the next result, because no budget counts it.</summary>
+        internal byte[]? Json { get; set; } = json;
     }
 }

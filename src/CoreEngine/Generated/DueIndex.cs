@@ -17,7 +17,8 @@ internal sealed class DueIndex
     private readonly ByteBuffer _entry = new();
 
     /// <summary>When the next row is to run.</summary>
-    internal long? First => _byTime.From([]) is { Exists: true } it ? BinaryPrimitives.ReadInt64BigEndian(it.Key) : null;
+    internal long? First =>
+        _byTime.From([]) is { Exists: true } it ? BinaryPrimitives.ReadInt64BigEndian(it.Key) : null;
 
     /// <param name="due">Null removes the key.</param>
     /// <param name="earliest">The row does not run before this time, and stays behind those that are due by then.
@@ -54,7 +55,8 @@ internal sealed class DueIndex
     internal (byte[] Key, long Due) Take()
     {
         RowPlace first = _byTime.From([]);
-        (byte[] key, long due) = (first.Key[sizeof(long)..].ToArray(), BinaryPrimitives.ReadInt64BigEndian(first.Value));
+        byte[] key = first.Key[sizeof(long)..].ToArray();
+        long due = BinaryPrimitives.ReadInt64BigEndian(first.Value);
         _byTime.Remove(EntryOf(BinaryPrimitives.ReadInt64BigEndian(first.Key), key));
         _byKey.Remove(key);
         return (key, due);

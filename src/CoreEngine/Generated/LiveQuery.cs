@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Threading;
@@ -10,13 +11,54 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Generated;
 
-/// <summary>Repeats a query when commands were applied. It runs only while its reader waits, so nothing queues up.
-/// </summary>
+/// <summary>Repeats a query when its result may have changed. It runs only while its reader waits, so nothing queues
+/// up.</summary>
 internal static class LiveQuery
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
-    internal static async IAsyncEnumerable<TResult> WatchAsync<TArguments, TResult>(
+    internal static IAsyncEnumerable<TResult> WatchAsync<TArguments, TResult>(
+        Group group, ReplicatedMethod<TArguments, TResult> method, TArguments arguments, CancellationToken token)
+        where TArguments : struct => method.IsQuery && LiveCalls.Of(group) is not null
+        ? WatchRowsAsync(group, method, arguments, token)
+        : RepeatAsync(group, method, arguments, token);
+
+    /// <summary>Runs the query again when the rows that it has read have changed.</summary>
+    private static async IAsyncEnumerable<TResult> WatchRowsAsync<TArguments, TResult>(
+        Group group,
+        ReplicatedMethod<TArguments, TResult> method,
+        TArguments arguments,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
+        where TArguments : struct
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, group.HostStopping);
+        byte[]? json = JsonOf(method, arguments);
+        using LiveCalls.Reader<(TResult Value, byte[] Bytes)> reader = LiveCalls.Of(group)!.Join(
+            json is null ? new object() : method,
+            json,
+            machine => method.Query(machine, method.Copy(arguments)) is var it ? (it, method.BytesOf(it)) : default);
+        for (byte[] last = []; ;)
+        {
+            var next = await NextAsync(group, method.Name, reader.ReadAsync, stop.Token).ConfigureAwait(false);
+            if (next is not { } result)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                yield break;
+            }
+
+            bool isNew = !result.Value.Bytes.SequenceEqual(last);
+            last = result.Value.Bytes;
+            if (isNew)
+            {
+                yield return method.CopyResult(result.Value.Value);
+            }
+
+            await WaitAsync(method.Name, reader.WaitAsync(stop.Token), stop.Token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Runs the query again after any command.</summary>
+    private static async IAsyncEnumerable<TResult> RepeatAsync<TArguments, TResult>(
         Group group,
         ReplicatedMethod<TArguments, TResult> method,
         TArguments arguments,
@@ -29,7 +71,10 @@ internal static class LiveQuery
         {
             (ulong applied, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
             Read level = levels.After(seen);
-            if (await NextAsync(group, method, arguments, level, stop.Token).ConfigureAwait(false) is not { } result)
+            QueryResult<TResult>? next = await NextAsync(
+                group, method.Name, token => TypedGroup.Query(group, method, arguments, level, token), stop.Token)
+                .ConfigureAwait(false);
+            if (next is not { } result)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 yield break;
@@ -45,28 +90,49 @@ internal static class LiveQuery
 
             await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Task<Refusal> wait = ReplicatedModel.Of(group)!.Applied.WaitWhileCurrentAsync(group, applied, stop.Token);
-            await ((Task)wait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await WaitAsync(method.Name, wait, stop.Token).ConfigureAwait(false);
+        }
+    }
 
-            // If the group has stopped, the next query says how to end.
-            if (!stop.IsCancellationRequested && await wait.ConfigureAwait(false) is
-                { Code: not (RefusalCode.None or RefusalCode.Closing or RefusalCode.GroupFaulted) } refusal)
-            {
-                throw Ended(method.Name, refusal);
-            }
+    /// <returns>Null for arguments that have no JSON, and so equal no others.</returns>
+    private static byte[]? JsonOf<TArguments, TResult>(
+        ReplicatedMethod<TArguments, TResult> method, TArguments arguments)
+        where TArguments : struct
+    {
+        try
+        {
+            var json = new ArrayBufferWriter<byte>();
+            method.BareArguments.Serialize(arguments, json);
+            return json.WrittenSpan.ToArray();
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // A query's arguments are only copied, so they need not be storable.
+            return null;
+        }
+    }
+
+    private static async Task WaitAsync(string name, Task<Refusal> wait, CancellationToken stop)
+    {
+        await ((Task)wait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // If the group has stopped, the next query says how to end.
+        if (!stop.IsCancellationRequested && await wait.ConfigureAwait(false) is
+            { Code: not (RefusalCode.None or RefusalCode.Closing or RefusalCode.GroupFaulted) } refusal)
+        {
+            throw Ended(name, refusal);
         }
     }
 
     /// <returns>A granted result, or null if the wait was stopped or the group has closed.</returns>
-    private static async Task<QueryResult<TResult>?> NextAsync<TArguments, TResult>(
-        Group group, ReplicatedMethod<TArguments, TResult> method, TArguments arguments, Read level,
-        CancellationToken stop)
-        where TArguments : struct
+    private static async Task<QueryResult<TResult>?> NextAsync<TResult>(
+        Group group, string name, Func<CancellationToken, ValueTask<QueryResult<TResult>>> read, CancellationToken stop)
     {
         try
         {
             for (long limitNs = MonotonicClock.Now() + QuorumWatch.TimeoutNsOf(group.Runtime); ;)
             {
-                var result = await TypedGroup.Query(group, method, arguments, level, stop).ConfigureAwait(false);
+                QueryResult<TResult> result = await read(stop).ConfigureAwait(false);
                 Refusal refusal = result.Point.Refusal;
                 if (result.IsGranted || refusal.Code == RefusalCode.Closing)
                 {
@@ -76,7 +142,7 @@ internal static class LiveQuery
                 if (!refusal.IsTransient || refusal.Code == RefusalCode.ReplicaPaused
                     || MonotonicClock.Now() >= limitNs)
                 {
-                    throw Ended(method.Name, refusal);
+                    throw Ended(name, refusal);
                 }
 
                 await Ambient.Delay(RetryPause, stop).ConfigureAwait(false);

@@ -139,6 +139,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
 
     internal TArguments Copy(TArguments arguments) => _calls.Copy(arguments, 0);
 
+    internal TResult CopyResult(TResult result) => _results.Copy(result, 0);
+
     /// <summary>On the state machine's thread. Later commands cannot change the copy that it returns.</summary>
     internal TResult Query(object machine, TArguments arguments) => _results.Copy(_run(machine, arguments, default), 0);
 

@@ -27,6 +27,7 @@ public sealed partial class ReplicatedModel : IAlarms
     private Func<IFieldRow>? _fields;
     private Target? _target;
     private string[]? _suspended;
+    private LiveCalls? _live;
 
     /// <summary>Creates an empty model.</summary>
     public ReplicatedModel()
@@ -53,6 +54,8 @@ public sealed partial class ReplicatedModel : IAlarms
     internal Dictionary<string, INamedMethod> Callable { get; } = [];
 
     internal AppliedSignal Applied { get; } = new();
+
+    internal ref LiveCalls? Live => ref _live;
 
     /// <summary>Marks the state inside a command. It takes the most bytes to read of each field.</summary>
     internal Func<long, StateMark>? Mark { get; set; }

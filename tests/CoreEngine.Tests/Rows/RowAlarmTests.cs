@@ -31,7 +31,9 @@ public sealed class RowAlarmTests
         Assert.Equal(698, _runs.Count);
 
         _ = await cluster.RestartAsync(leader, new Subscriptions(_runs.Add));
-        await Ambient.Delay(60_000);
+
+        // A comparison of the state follows the last command.
+        await Ambient.Delay(TimeSpan.FromMinutes(5));
         Assert.Equal(Enumerable.Repeat(1, 1399), (await plans.RunsAsync()).Value!.Values);
         ulong applied = plans.Group.Frontiers.Applied;
         await Ambient.Delay(20_000);

@@ -10,8 +10,14 @@ internal sealed class RowCursor(byte[]? from, byte[]? below)
 {
     private readonly ByteBuffer _last = new(32);
     private (RowTree? Tree, long Stamp) _seen;
+    private bool _hasEnded;
 
     internal RowPlace Place { get; private set; }
+
+    /// <summary>The part of the range that has been walked.</summary>
+    internal (byte[] From, byte[]? Below) Covered => _hasEnded ? (from ?? [], below)
+        : from is null ? (_last.Written.ToArray(), below)
+        : (from, [.. _last.Written, 0]);
 
     internal bool MoveNext(RowTree tree)
     {
@@ -21,6 +27,7 @@ internal sealed class RowCursor(byte[]? from, byte[]? below)
             : tree.From(_last.Written, skipsEqual: true);
         if (!Place.Exists || (below is not null && Place.Key.SequenceCompareTo(below) >= 0))
         {
+            _hasEnded = true;
             return false;
         }
 

@@ -41,6 +41,9 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
     /// <summary>Set if the command is an alarm of the class.</summary>
     internal string? Alarm { get; set; }
 
+    /// <summary>Set by a live query, until the transaction ends.</summary>
+    internal RowReads? Reads { get; set; }
+
     /// <summary>Any thread: makes the next use of a table throw, for good.</summary>
     internal void Abandon() => _isAbandoned = true;
 
@@ -93,7 +96,7 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
         Seen = Seen.Count > KeptRowsMax ? new(ReferenceEqualityComparer.Instance) : Seen;
         Seen.Clear();
         Json = Json.Capacity > Model.Limits.EntryBytesMax ? new() : Json;
-        Rows = null!;
+        (Rows, Reads) = (null!, null);
     }
 
     private void Bind(TableWork work, int ordinal)

@@ -43,7 +43,15 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
     }
 
     /// <summary>The number of rows. It reads none of them.</summary>
-    public int Count => Work.Tree!.Count;
+    public int Count
+    {
+        get
+        {
+            TableWork<TKey, TRow> work = Work;
+            work.Reads?.AddCount(Codec.Ordinal);
+            return work.Tree!.Count;
+        }
+    }
 
     /// <summary>The keys in ascending order. It reads no rows.</summary>
     public IEnumerable<TKey> Keys => Scan([], null, needsRows: false).Select(static it => it.Key);
@@ -77,17 +85,18 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
     /// <exception cref="KeyNotFoundException">There is no such row to get.</exception>
     public TRow this[TKey key]
     {
-        get => Work.TryGet(key, out TRow? row)
+        get => TryGetValue(key, out TRow? row)
             ? row
             : throw new KeyNotFoundException($"The table '{_codec!.Name}' has no row with the key '{key}'.");
         set => TrySet(key, value, replaces: true);
     }
 
     /// <summary>Whether a row has this key. It does not read the row.</summary>
-    public bool ContainsKey(TKey key) => Work.Contains(key);
+    public bool ContainsKey(TKey key) => WorkOn(key, readsRow: false).Contains(key);
 
     /// <summary>Gets a row, if there is one.</summary>
-    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TRow value) => Work.TryGet(key, out value);
+    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TRow value) =>
+        WorkOn(key, readsRow: true).TryGet(key, out value);
 
     /// <summary>Adds a row.</summary>
     /// <exception cref="ArgumentException">The key exists.</exception>
@@ -154,6 +163,14 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
         _initial = null;
     }
 
+    private TableWork<TKey, TRow> WorkOn(TKey key, bool readsRow)
+    {
+        TableWork<TKey, TRow> work = Work;
+        work.Reads?.Ranges.Add(
+            new(Codec.Ordinal, work.BoundOf(key, isAbove: false), work.BoundOf(key, isAbove: true), readsRow));
+        return work;
+    }
+
     private bool Has(KeyValuePair<TKey, TRow> item) =>
         TryGetValue(item.Key, out TRow? row) && EqualityComparer<TRow>.Default.Equals(row, item.Value);
 
@@ -172,8 +189,9 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
     /// <param name="below">All stored keys are lower. Null for no bound.</param>
     private IEnumerable<KeyValuePair<TKey, TRow>> Scan(byte[]? from, byte[]? below, bool needsRows = true)
     {
-        var cursor = new RowCursor(from, below);
-        while (Work is var work && cursor.MoveNext(work.Tree!))
+        (RowCursor cursor, TableWork<TKey, TRow> work) = (new(from, below), Work);
+        work.Reads?.AddScan(Codec.Ordinal, cursor, needsRows);
+        for (; cursor.MoveNext(work.Tree!); work = Work)
         {
             yield return work.Read(cursor.Place, needsRows);
         }

@@ -31,6 +31,8 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
     /// <summary>The rows from before the transaction, if it has cleared the table.</summary>
     private RowTree? _cleared;
 
+    internal RowReads? Reads => transaction.Reads;
+
     internal bool Contains(TKey key)
     {
         codec.WriteKey(_key, key);

@@ -355,6 +355,13 @@ public enum RefusalCode : byte
 
     /// <summary>This instance is a client, and no replica took the call in time.</summary>
     NoReplica = 207,
+
+    /// <summary>The command emits effects, and the outbox is full. Arguments: its effects and their bytes.</summary>
+    OutboxFull = 215,
+
+    /// <summary>The command emits under a key that holds its share of the outbox. Arguments: the key's effects and
+    /// their bytes.</summary>
+    OutboxKeyFull = 216,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

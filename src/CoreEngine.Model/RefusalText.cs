@@ -103,6 +103,16 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "nothing: this attempt had no effect",
             "bounded memory",
             "replica {0} uses {1}% of its memory budget; delete data, or raise its heap limit or MemoryBudgetBytes"),
+        RefusalCode.OutboxFull => new(
+            "space in the outbox",
+            "nothing: this attempt had no effect",
+            "bounded memory",
+            "the outbox is full, with {0} effects of {1} bytes; retry later, and check the sink and parked effects"),
+        RefusalCode.OutboxKeyFull => new(
+            "space in the key's share of the outbox",
+            "nothing: this attempt had no effect",
+            "space for the other keys",
+            "a key holds its share of the outbox, with {0} effects of {1} bytes; repair its destination or purge it"),
         RefusalCode.SessionsFull => new(
             "a free slot in the session table",
             "nothing: the command had no effect",

@@ -32,8 +32,7 @@ internal sealed class ClassWriter(Unit unit)
     private bool HasEngineBase => Base is "CoreEngine.Generated.ReplicatedClass" or "CoreEngine.ReplicatedDatabase"
         or "CoreEngine.Recipes.Outbox.ReplicatedOutbox";
 
-    private bool IsTransactional =>
-        Base is not ("CoreEngine.ReplicatedDatabase" or "CoreEngine.Recipes.Outbox.ReplicatedOutbox")
+    private bool IsTransactional => Base is not "CoreEngine.ReplicatedDatabase"
         && _type.Attribute("Replicated").Argument("Deterministic").Value is not true;
 
     internal string Write()

@@ -21,6 +21,9 @@ internal enum ResultKind : byte
 
     /// <summary>The leader took it for a repeat, and has not run it. It must not take its key or sequence.</summary>
     Unexecuted,
+
+    /// <summary>An outbox's own command. Every replica applies it, whatever transactions precede it.</summary>
+    Outbox,
 }
 
 /// <summary>The start of an entry's result: <c>kind basis body</c>.</summary>

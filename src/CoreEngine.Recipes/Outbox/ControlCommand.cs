@@ -48,6 +48,10 @@ internal abstract record ControlCommand
 
     private protected abstract CommandKind Kind { get; }
 
+    /// <summary>Whether bytes start as a control command does.</summary>
+    internal static bool IsControl(ReadOnlySpan<byte> bytes) => bytes.StartsWith(Prefix)
+        && bytes[Prefix.Length..] is [>= (byte)CommandKind.Report and <= (byte)CommandKind.Discard, ..];
+
     /// <summary>Returns null for anything but a valid control command.</summary>
     internal static ControlCommand? Parse(ReadOnlySpan<byte> bytes)
     {

@@ -18,7 +18,7 @@ internal readonly record struct LostRange(long Count, EffectPosition First, Effe
 /// later reveals a restore, and which acknowledgements it undid.</remarks>
 internal sealed class DeliveryHistory
 {
-    private readonly Queue<StoredEffect> _retained = new();
+    private Queue<StoredEffect> _retained = new();
     private long _bytes;
     private ulong _digest;
 
@@ -46,6 +46,13 @@ internal sealed class DeliveryHistory
     internal ulong Digest => unchecked(
         (((((_digest * 31) + (ulong)SinkCount) * 31) + (ulong)_evicted.SinkCount) * 31) + Rewinds + (ulong)Lost.Count
         + ((ulong)Pins.Count << 32));
+
+    internal DeliveryHistory Copy()
+    {
+        var copy = (DeliveryHistory)MemberwiseClone();
+        copy._retained = new(_retained);
+        return copy;
+    }
 
     internal void Add(StoredEffect effect)
     {

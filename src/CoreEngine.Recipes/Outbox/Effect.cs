@@ -11,6 +11,12 @@ namespace CoreEngine.Recipes.Outbox;
 /// <param name="Payload">The bytes that the sink receives.</param>
 public readonly record struct Effect(string Key, ReadOnlyMemory<byte> Payload)
 {
+    /// <summary>What an effect counts beside its size, towards the most that one command can emit.</summary>
+    internal const int OverheadBytes = 64;
+
+    /// <summary>The payload, decoded as UTF-8.</summary>
+    public string Text => System.Text.Encoding.UTF8.GetString(Payload.Span);
+
     /// <summary>What the effect counts against <see cref="OutboxLimits.MaxBytes"/>.</summary>
     internal long Bytes => (long)System.Text.Encoding.UTF8.GetByteCount(Key) + Payload.Length;
 

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
@@ -43,6 +44,9 @@ public sealed class EffectBacklog
     /// <summary>Not replicated: the limits of this replica's typed state machine. Null for a raw one.</summary>
     internal OutboxLimits? ConfiguredLimits { get; set; }
 
+    /// <summary>Not replicated, and only in unit tests: every effect that was stored.</summary>
+    internal ConcurrentQueue<Effect>? Journal { get; set; }
+
     /// <summary>The limits to report by. A raw state machine has no headroom, and none until it emits.</summary>
     internal OutboxLimits? Limits =>
         ConfiguredLimits ?? (_latestLimits is { } raw ? raw with { HeadroomEffects = 1, HeadroomBytes = 1 } : null);
@@ -72,20 +76,7 @@ public sealed class EffectBacklog
     }
 
     /// <summary>Serializes the backlog for a snapshot. Equal backlogs give equal bytes.</summary>
-    public byte[] ToBytes()
-    {
-        var writer = new ArrayBufferWriter<byte>();
-        writer.WriteByte(SnapshotVersion);
-        _next.Write(writer);
-        writer.WriteCount(_pending.Count);
-        foreach (StoredEffect effect in _pending.Sorted)
-        {
-            effect.Write(writer);
-        }
-
-        _history.Write(writer);
-        return writer.WrittenSpan.ToArray();
-    }
+    public byte[] ToBytes() => Capture()();
 
     /// <summary>Applies an entry if it is one of the outbox's own commands. Call it first for every entry.</summary>
     /// <returns>False if the entry is the application's.</returns>
@@ -131,8 +122,30 @@ public sealed class EffectBacklog
         return refusal;
     }
 
-    /// <summary>Stores copies of the effects of a command that was admitted, whatever the limits.</summary>
-    internal void Store(CommandContext context, ReadOnlySpan<Effect> effects)
+    /// <summary>Copies only references. The result sorts and serializes them, at any later time.</summary>
+    internal Func<byte[]> Capture()
+    {
+        (EffectPosition next, StoredEffect[] effects, DeliveryHistory delivered) =
+            Read((pending, history) => (_next, pending.All.ToArray(), history.Copy()));
+        return () =>
+        {
+            var writer = new ArrayBufferWriter<byte>();
+            writer.WriteByte(SnapshotVersion);
+            next.Write(writer);
+            writer.WriteCount(effects.Length);
+            foreach (StoredEffect effect in effects.OrderBy(static it => it.Position))
+            {
+                effect.Write(writer);
+            }
+
+            delivered.Write(writer);
+            return writer.WrittenSpan.ToArray();
+        };
+    }
+
+    /// <summary>Stores the effects of a command that was admitted, whatever the limits.</summary>
+    /// <param name="copies">False if nobody else has the payloads.</param>
+    internal void Store(CommandContext context, ReadOnlySpan<Effect> effects, bool copies = true)
     {
         long emittedMs = context.Stamp == 0 ? StoredEffect.NowMs : (long)(context.Stamp >> 16);
         lock (_gate)
@@ -140,9 +153,10 @@ public sealed class EffectBacklog
             foreach (Effect effect in effects)
             {
                 var position = EffectPosition.Max(_next, new(context.Term, context.Index, 0));
-                var copy = new Effect(Effect.WellFormed(effect.Key), effect.Payload.ToArray());
+                var copy = new Effect(Effect.WellFormed(effect.Key), copies ? effect.Payload.ToArray() : effect.Payload);
                 var stored = new StoredEffect(position, copy) { EmittedMs = emittedMs };
                 _pending.Add(stored);
+                Journal?.Enqueue(copy);
                 _next = position.Successor;
                 Notify(stored.Key);
             }
@@ -200,6 +214,15 @@ public sealed class EffectBacklog
         lock (_gate)
         {
             return read(_pending, _history);
+        }
+    }
+
+    /// <inheritdoc cref="Read{T}"/>
+    internal T Read<TArgument, T>(TArgument argument, Func<TArgument, PendingEffects, T> read)
+    {
+        lock (_gate)
+        {
+            return read(argument, _pending);
         }
     }
 

@@ -17,9 +17,8 @@ public sealed record OutboxLimits
     /// <summary>The most bytes in the backlog, up to 512 MiB. The default is 64 MiB.</summary>
     public int MaxBytes { get; init; } = 64 * 1024 * 1024;
 
-    /// <summary>The most effects that one command is expected to emit. A typed state machine refuses a command before
-    /// running it unless this many still fit. One that emits more can exceed <see cref="MaxEffects"/>. The default is
-    /// 1,000.</summary>
+    /// <summary>The most effects that one command is expected to emit. A deterministic state machine refuses a
+    /// command before running it unless this many still fit. The default is 1,000. Other classes need none.</summary>
     public int HeadroomEffects { get; init; } = 1000;
 
     /// <summary>The same in bytes. The default is 4 MiB.</summary>
@@ -27,7 +26,7 @@ public sealed record OutboxLimits
 
     /// <summary>A key that holds this percentage of <see cref="MaxEffects"/> or <see cref="MaxBytes"/> takes no further
     /// command, which leaves space for the other keys. From 1 to 100. The default, 100, sets no limit.</summary>
-    /// <remarks>A state machine with a mutable state must name each command's key in <c>KeyOf</c>.</remarks>
+    /// <remarks>A deterministic state machine with a mutable state must name each command's key in <c>KeyOf</c>.</remarks>
     public int MaxKeyPercent { get; init; } = 100;
 
     internal static OutboxLimits Default { get; } = new();
@@ -65,8 +64,18 @@ public sealed record OutboxLimits
         };
     }
 
-    internal bool IsFull(KeyQueue key) => HasShare
-        && (100L * key.Count >= (long)MaxKeyPercent * MaxEffects || 100 * key.Bytes >= (long)MaxKeyPercent * MaxBytes);
+    internal bool IsFull(KeyQueue key) => IsFull(key.Count, key.Bytes);
+
+    /// <summary>Whether a key with so many effects and bytes has its share.</summary>
+    internal bool IsFull(long effects, long bytes) => HasShare
+        && (100 * effects >= (long)MaxKeyPercent * MaxEffects || 100 * bytes >= (long)MaxKeyPercent * MaxBytes);
+
+    /// <summary>Lowers a default headroom that small limits do not allow.</summary>
+    internal OutboxLimits FitHeadroom() => this with
+    {
+        HeadroomEffects = Fit(HeadroomEffects, Default.HeadroomEffects, MaxEffects),
+        HeadroomBytes = Fit(HeadroomBytes, Default.HeadroomBytes, MaxBytes),
+    };
 
     internal void Write(IBufferWriter<byte> writer)
     {
@@ -78,4 +87,6 @@ public sealed record OutboxLimits
         writer.WriteCount(HeadroomEffects);
         writer.WriteCount(HeadroomBytes);
     }
+
+    private static int Fit(int headroom, int usual, int max) => headroom == usual ? int.Min(usual, max / 2) : headroom;
 }

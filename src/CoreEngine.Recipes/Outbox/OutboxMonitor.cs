@@ -16,6 +16,12 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
 
     private EffectBacklog Backlog => group.Machine.Backlog;
 
+    private bool IsTransactional => group.Machine is ReplicatedOutbox { RowState.HasBegun: true };
+
+    /// <summary>A transaction needs no headroom.</summary>
+    private OutboxLimits? Limits =>
+        IsTransactional ? Backlog.Limits! with { HeadroomEffects = 1, HeadroomBytes = 1 } : Backlog.Limits;
+
     /// <summary>Shortens and escapes users' text, so that it stays one value on one line of a log.</summary>
     internal static string Quote(string text) => "\"" + JsonEncodedText.Encode(
         Effect.WellFormed(text.Length > QuotedCharsMax ? text[..QuotedCharsMax] + "…" : text),
@@ -26,7 +32,7 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         PendingEffects = pending.Count,
         PendingBytes = pending.Bytes,
         ParkedEffects = pending.ParkedCount,
-        Usage = UsageOf(pending.Count, pending.Bytes, Backlog.Limits),
+        Usage = UsageOf(pending.Count, pending.Bytes, Limits),
         OldestEffectAge = AgeOfOldest(pending.Heads),
         RetainedEffects = history.Count,
         SinkRestores = (long)history.Rewinds,
@@ -45,7 +51,7 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         pending.QueueOf(effect.Key)!.Count, pending.QueueOf(effect.Key)!.Bytes);
 
     internal string[] FindProblems(TimeSpan overdueAfter, string? failure) =>
-        Backlog.Read((pending, _) => Problems(pending, Backlog.Limits, overdueAfter, failure).ToArray());
+        Backlog.Read((pending, _) => Problems(pending, Limits, overdueAfter, failure, !IsTransactional).ToArray());
 
     internal Meter Publish()
     {
@@ -54,7 +60,7 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         var meter = new Meter(Engine.MeterName, null, [new("replica", id), new("outbox", group.Group.Name)]);
         Gauge("effects", null, "Effects that wait for delivery.", static it => it.Count);
         Gauge("size", "By", "The size of the waiting effects.", static it => it.Bytes);
-        Gauge("usage", null, "How full the backlog is.", it => UsageOf(it.Count, it.Bytes, Backlog.Limits));
+        Gauge("usage", null, "How full the backlog is.", it => UsageOf(it.Count, it.Bytes, Limits));
         Gauge("oldest.age", "s", "How long the oldest effect has waited.", it => AgeOfOldest(it.Heads).TotalSeconds);
         Gauge("parked", null, "Parked effects, each of which blocks its key.", static it => it.ParkedCount);
         return meter;
@@ -76,14 +82,14 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         effects.MinBy(static effect => effect.EmittedMs)?.Age ?? default;
 
     private static IEnumerable<string> Problems(
-        PendingEffects pending, OutboxLimits? limits, TimeSpan overdueAfter, string? failure)
+        PendingEffects pending, OutboxLimits? limits, TimeSpan overdueAfter, string? failure, bool needsKeyOf)
     {
         if (UsageOf(pending.Count, pending.Bytes, limits) is >= NearlyFull and double usage)
         {
             yield return $"the outbox is {(usage < 1 ? "nearly full" : "full and refuses commands")}, with "
                 + $"{pending.Count} effects of {pending.Bytes} bytes. Repair the sink, purge the largest keys "
-                + "(OutboxDispatcher.GetLargestKeys, PurgeAsync) or raise OutboxLimits. If one key fills it, override "
-                + "KeyOf so that the others continue";
+                + "(OutboxDispatcher.GetLargestKeys, PurgeAsync) or raise OutboxLimits"
+                + (needsKeyOf ? ". If one key fills it, override KeyOf so that the others continue" : "");
         }
 
         if (pending.ParkedAfter(default).FirstOrDefault() is { } parked)
@@ -97,7 +103,8 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         {
             yield return $"the outbox refuses commands for keys that hold {limits.MaxKeyPercent}% of it, such as "
                 + $"{Quote(full.Head.Key)}. Repair their destination, purge them or raise "
-                + "OutboxLimits.MaxKeyPercent. If such a key still grows, override KeyOf so that it names the key";
+                + "OutboxLimits.MaxKeyPercent"
+                + (needsKeyOf ? ". If such a key still grows, override KeyOf so that it names the key" : "");
         }
 
         StoredEffect? oldest = pending.Heads.Where(static it => it.Parking is null).MinBy(static it => it.EmittedMs);

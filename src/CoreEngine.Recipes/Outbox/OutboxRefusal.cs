@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Model;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -28,11 +29,17 @@ public static class OutboxRefusalExtensions
     private static readonly OutboxRefusal[] Refusals = Enum.GetValues<OutboxRefusal>()[1..];
 
     /// <summary>Returns why the outbox refused the command. The status is then
+    /// <see cref="CommandStatus.Refused"/> if the command can be repeated with the same idempotency key, and otherwise
     /// <see cref="CommandStatus.Rejected"/>.</summary>
     public static OutboxRefusal GetOutboxRefusal<TReply>(this CommandResult<TReply> result) =>
         result is { Status: CommandStatus.Rejected, Error: { } error }
             ? Array.Find(Refusals, refusal => error.StartsWith($"Outbox {refusal}: ", StringComparison.Ordinal))
-            : OutboxRefusal.None;
+            : result.Receipt.Refusal.Code switch
+            {
+                RefusalCode.OutboxFull => OutboxRefusal.BacklogFull,
+                RefusalCode.OutboxKeyFull => OutboxRefusal.KeyFull,
+                _ => OutboxRefusal.None,
+            };
 
     /// <summary>Throws unless the refusal is None. In a typed state machine, that rejects the command.</summary>
     /// <exception cref="CommandRejectedException">The outbox refused the effects. The message says why.</exception>

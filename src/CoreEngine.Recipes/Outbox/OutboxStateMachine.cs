@@ -4,7 +4,9 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using CoreEngine.Generated;
+using CoreEngine.Apply;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -17,9 +19,6 @@ namespace CoreEngine.Recipes.Outbox;
 public abstract class OutboxStateMachine<TState, TCommand, TReply>
     : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine
 {
-    /// <summary>What an effect counts beside its size, towards the most that one command can emit.</summary>
-    private const int EffectOverheadBytes = 64;
-
     private readonly StrongBox<bool> _isReplySkipped;
     private readonly OutboxLimits _configured;
     private readonly List<Effect> _emitted = [];
@@ -78,7 +77,8 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     protected virtual ulong ApplicationHash => 0;
 
     /// <inheritdoc/>
-    protected sealed override ulong StateHash => ApplicationHash ^ Backlog.Digest;
+    protected sealed override ulong StateHash =>
+        (RowState is { HasBegun: true } or { HasTables: true } ? 0 : ApplicationHash) ^ Backlog.Digest;
 
     private protected FormerState? FormerState { get; init; }
 
@@ -116,23 +116,43 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// has reached <see cref="OutboxLimits.MaxKeyPercent"/> is then refused before it runs.</summary>
     protected virtual string? KeyOf(TCommand command) => null;
 
+    /// <summary>For unit tests: all effects that this instance has emitted, in order, delivered or not.</summary>
+    /// <exception cref="InvalidOperationException">Its group is not one of a unit test, so it keeps no such list.
+    /// </exception>
+    public IReadOnlyList<Effect> GetEmittedEffects() => Backlog.Journal?.ToArray() ?? (WasOpenedInGroup
+        ? throw new InvalidOperationException(
+            "Only a TestClock's group and UseInMemoryCoreEngine record effects. Give other groups a sink.")
+        : []);
+
     /// <summary>Emits a copy of the payload, which is delivered if Apply returns.</summary>
     /// <param name="key">Effects with equal keys are delivered in order. Null counts as the empty key.</param>
     /// <param name="payload">The bytes that the sink receives.</param>
-    /// <remarks>The limits were checked before the command began, so it accepts the effect even beyond them.</remarks>
-    /// <exception cref="CommandRejectedException">The key is null or full, or the effect does not fit. This happens
-    /// only if <see cref="State"/> is a string or a value without references, which is then rolled back, or while a
-    /// member runs 0.6.0.</exception>
-    /// <exception cref="InvalidOperationException">The caller is not Apply, or the command has emitted 512 MiB.
-    /// </exception>
+    /// <remarks>A transaction is checked against the limits at its end, and a deterministic command before it begins.
+    /// </remarks>
+    /// <exception cref="CommandRejectedException">In a transaction, the key is null or the command has emitted 256 MiB.
+    /// A deterministic command gets this if the key is null or full or the effect does not fit, but only if
+    /// <see cref="State"/> is a string or a value without references, or while a member runs 0.6.0.</exception>
+    /// <exception cref="InvalidOperationException">The caller is not a command, or a deterministic command has emitted
+    /// 512 MiB.</exception>
     protected void Emit(string key, ReadOnlySpan<byte> payload)
     {
-        OutboxLimits limits = _limits ?? throw new InvalidOperationException("Call Emit only from Apply.");
+        if (RowTransaction.Current is { } transaction && transaction.Schema == RowState?.Schema)
+        {
+            ((EffectDraft?)transaction.Effects ?? throw NoCommand()).Add(key, payload);
+            return;
+        }
+
+        if (_limits is not { } limits)
+        {
+            EmitDirectly(key, payload);
+            return;
+        }
+
         if (!_acceptsAll)
         {
             Backlog.CheckKey(limits, key).EnsureSuccess();
         }
-        else if (_emittedBytes + payload.Length + ((long)_emitted.Count * EffectOverheadBytes) >= OutboxLimits.BytesMax)
+        else if (_emittedBytes + payload.Length + ((long)_emitted.Count * Effect.OverheadBytes) >= OutboxLimits.BytesMax)
         {
             throw new InvalidOperationException(
                 "One command has emitted 512 MiB of effects, which no backlog can take. Emit them in several commands, "
@@ -191,6 +211,59 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             _emitted.Clear();
         }
     }
+
+    /// <summary>Makes the class transactional. Its fields are the state, so only the backlog is ever replaced.
+    /// </summary>
+    private protected void UseRows(RowSchema schema) => RowState = new(this, schema)
+    {
+        Effects = new TransactionalBacklog(this, _configured, backlog => base.State = new(State, backlog)),
+    };
+
+    /// <summary>A transactional class calls it at the leader. Its replies are never the dispatcher's.</summary>
+    private protected void BeginTransaction() => _isReplySkipped.Value = false;
+
+    /// <summary>A full backlog cannot hold back a version.</summary>
+    private protected sealed override void Raise(in VersionRise rise)
+    {
+        try
+        {
+            (_limits, _acceptsAll) = (_configured, true);
+            base.Raise(rise);
+            Backlog.Store(rise.Context, CollectionsMarshal.AsSpan(_emitted));
+        }
+        finally
+        {
+            (_limits, _emittedBytes) = (null, 0);
+            _emitted.Clear();
+        }
+    }
+
+    private protected override void RecordInitialState()
+    {
+        if (!WasOpenedInGroup && Backlog.Journal is { IsEmpty: false })
+        {
+            throw new ArgumentException(
+                "The state machine has emitted effects in its constructor or in a direct call, and no group would "
+                + "deliver them. Open a new instance, and emit in commands.");
+        }
+
+        base.RecordInitialState();
+    }
+
+    /// <summary>A unit test has called a command on an instance without a group.</summary>
+    private void EmitDirectly(string? key, ReadOnlySpan<byte> payload)
+    {
+        if (WasOpenedInGroup)
+        {
+            throw NoCommand();
+        }
+
+        (key is null && RowState is not null ? OutboxRefusal.MissingKey : default).EnsureSuccess();
+        (Backlog.Journal ??= []).Enqueue(new(Effect.WellFormed(key ?? ""), payload.ToArray()));
+    }
+
+    private static InvalidOperationException NoCommand() =>
+        new("Call Emit only from a command, an alarm or OnVersionRaised, and on its thread.");
 
     /// <summary>Refuses a command before it runs if there is no space, because a mutable state cannot be rolled back.
     /// </summary>

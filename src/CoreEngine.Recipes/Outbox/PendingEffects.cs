@@ -33,8 +33,11 @@ internal sealed class PendingEffects
 
     internal IEnumerable<KeyQueue> Queues => _queues.Values;
 
-    internal IEnumerable<StoredEffect> Sorted =>
-        _nodes.Values.Select(static node => node.Value).OrderBy(static effect => effect.Position);
+    /// <summary>The keys that have their share of <see cref="OutboxLimits.Overflow"/>.</summary>
+    internal IEnumerable<KeyQueue> LargeKeys => HasLargeKey() ? _large : [];
+
+    /// <summary>In no particular order.</summary>
+    internal IEnumerable<StoredEffect> All => _nodes.Values.Select(static node => node.Value);
 
     internal StoredEffect? Find(EffectPosition position) => _nodes.GetValueOrDefault(position)?.Value;
 

@@ -1,3 +1,4 @@
+using System;
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using CoreEngine.Generated;
@@ -5,7 +6,7 @@ using CoreEngine.Generated;
 namespace CoreEngine.Recipes.Outbox;
 
 /// <summary>The base of a class with <see cref="ReplicatedAttribute"/> whose commands emit effects.</summary>
-/// <remarks>Its fields are its state. A rejection drops what the command has emitted, but undoes no change.</remarks>
+/// <remarks>Its fields are its state. A command that fails has emitted nothing.</remarks>
 public abstract class ReplicatedOutbox : OutboxStateMachine<object, Invocation, Invocation>
 {
     private readonly ReplicatedModel _model;
@@ -19,12 +20,16 @@ public abstract class ReplicatedOutbox : OutboxStateMachine<object, Invocation, 
 
     [SuppressMessage("Usage", "CA2214", Justification = "the generated override reads no field")]
     private ReplicatedOutbox(ReplicatedModel model, OutboxLimits? limits)
-        : base(model, model.States, model.Commands, model.Replies, limits)
+        : base(model, model.States, model.Commands, model.Replies, limits?.FitHeadroom())
     {
         (_model, State) = (model, this);
         model.Attach(this, static command => new(command));
         DescribeMembers(model);
         FormerState = model.FormerState;
+        if (model.Schema is { } schema)
+        {
+            UseRows(schema);
+        }
     }
 
     /// <inheritdoc cref="ReplicatedClass.DescribeMembers"/>
@@ -37,4 +42,20 @@ public abstract class ReplicatedOutbox : OutboxStateMachine<object, Invocation, 
     /// <inheritdoc/>
     protected sealed override Invocation Apply(Invocation command, CommandContext context) =>
         _model.Apply(command, context);
+
+    private protected override void RecordInitialState()
+    {
+        base.RecordInitialState();
+        _model.Seal(StateMigrations);
+    }
+
+    private protected override bool Expects(OutboxCommand<Invocation> command, Exception error) =>
+        command.Value.Expects(error);
+
+    private protected override Invocation Execute(OutboxCommand<Invocation> command, in CommandContext context)
+    {
+        BeginTransaction();
+        command.Value.Run(this, context);
+        return command.Value;
+    }
 }

@@ -29,6 +29,7 @@ internal sealed class Executions(
     private readonly CallQueue _queue = new(forwarding);
     private readonly RepeatForecast _forecast = new(group.Sessions);
     private readonly CommandWatchdog _watchdog = new(shard, group);
+    private readonly OutboxBypass? _bypass = rows.Effects is null ? null : new(group, core, rows.Effects);
     private RowExecutor? _executor;
     private ExecutionJob? _job;
 
@@ -65,6 +66,14 @@ internal sealed class Executions(
     internal void Add(in FrameHeader header, ReadOnlySpan<byte> calls, long deadline)
     {
         FollowTerm();
+
+        // The first transaction carries the backlog, so nothing may change that on its way.
+        if (_bypass is not null && rows.HasBegun)
+        {
+            _bypass.Add(_queue, header, calls, deadline);
+            return;
+        }
+
         _queue.Add(header, calls, deadline);
     }
 

@@ -39,7 +39,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// default is false.</summary>
     public virtual bool InlineSafe => false;
 
-    ulong IStateMachine.StateDigest => RejectionDigest ^ StateHash;
+    ulong IStateMachine.StateDigest => (RowState is { Position: > 0 } rows ? rows.Position : RejectionDigest) ^ StateHash;
 
     /// <summary>An optional hash of <see cref="State"/> for <see cref="IStateMachine.StateDigest"/>. Without it,
     /// replicas compare only which commands they rejected.</summary>
@@ -50,15 +50,22 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// be deterministic. A release refuses a snapshot that has had more migrations than it has.</remarks>
     protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
 
-    private protected override bool HasRestoredOwnLayout => _snapshots.HasReadOwnLayout;
+    private protected override bool HasRestoredOwnLayout =>
+        RowState is { HasBegun: true } || _snapshots.HasReadOwnLayout;
 
     void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies) => ApplyAll(batch, ref replies, _apply);
 
-    ISnapshot IStateMachine.Capture() => _snapshots.Capture(State, RejectionDigest, Rules, StateMigrations.Count);
+    ISnapshot IStateMachine.Capture() =>
+        RowState?.CaptureSnapshot() ?? _snapshots.Capture(State, RejectionDigest, Rules, StateMigrations.Count);
 
-    async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
-        (State, RejectionDigest) =
-            await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
+    async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
+    {
+        if (RowState is null || !await RowState.TryRestoreAsync(reader, cancellationToken).ConfigureAwait(false))
+        {
+            (State, RejectionDigest) =
+                await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     /// <summary>Makes an entry of <see cref="StateMigrations"/> that converts each item of a list or set, or each value
     /// of a dictionary. Only one item is parsed at a time, so it suits a large state.</summary>

@@ -58,9 +58,15 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
     private bool TryApplyResult(RowMachine rows, in CommittedEntry entry, ref ReplyWriter replies)
     {
         ResultHead head = ResultHead.Read(entry.Result, out ReadOnlySpan<byte> body);
+        if (head.Kind == ResultKind.Outbox && rows.Effects is { } outbox)
+        {
+            replies.ReplyTyped(entry, [(byte)outbox.ApplyOwn(entry)]);
+            return true;
+        }
+
         if (head.Kind == ResultKind.None && rows.Position == 0)
         {
-            if (rows.TryChangeInstance(Rules.Version))
+            if (rows.Effects?.Owns(entry.Command) == true || rows.TryChangeInstance(Rules.Version))
             {
                 return false;
             }
@@ -72,9 +78,18 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
         }
 
         _cursor.CommandBytes += body.Length;
-        if (rows.Apply(head, body) is { IsEmpty: false } reply)
+        try
         {
-            replies.ReplyTyped(entry, reply);
+            if (rows.Apply(head, body, entry) is { IsEmpty: false } reply)
+            {
+                replies.ReplyTyped(entry, reply);
+            }
+        }
+        catch (InvalidDataException error)
+        {
+            Current = ContextOf(entry.Index, entry.Term, entry.Stamp);
+            throw new UnreadableCommandException(
+                $"this release cannot apply the transaction at index {entry.Index}: {error.Message}", error);
         }
 
         return true;

@@ -166,7 +166,7 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IReleasedMac
     {
     }
 
-    private protected void Raise(in VersionRise rise)
+    private protected virtual void Raise(in VersionRise rise)
     {
         (ulong index, ulong term, ulong stamp) = rise.Context;
         OnVersionRaised(rise.PreviousVersion, rise.Context with { Random = ContextOf(index, term, stamp).Random });

@@ -21,6 +21,7 @@ internal sealed class RowExecutor
 
     private readonly RowSchema _schema;
     private readonly IRowHost _host;
+    private readonly IRowEffects? _outbox;
     private readonly RowVersion _rows;
     private readonly RowTransaction _transaction;
     private readonly ulong _group;
@@ -40,7 +41,8 @@ internal sealed class RowExecutor
     {
         (_schema, _host, _group, _hasParts) = (machine.Schema, machine.Host, group, machine.HasParts);
         _rows = machine.Capture().Fork();
-        _transaction = new(_schema, isQuery: false);
+        _outbox = machine.Effects;
+        _transaction = new(_schema, isQuery: false) { Effects = _outbox?.CreateDraft() };
         _instance = _host.Copy(Version);
     }
 
@@ -67,6 +69,7 @@ internal sealed class RowExecutor
         }
 
         BeginChanges([]);
+        RowEffects.Write(_changes, _rows.Position == 0 ? _transaction.Effects?.Export() : null);
         _ = _rows.Position == 0 ? _rows.Export(_changes, int.MaxValue).Last() : null;
         if (!layout.IsComplete)
         {
@@ -98,7 +101,14 @@ internal sealed class RowExecutor
     {
         ReadOnlySpan<byte> command = call.Payload[EntryIdentity.BytesOf(call.Kind)..];
         _commands.Clear();
-        switch (Attempt((call.Kind & EntryFlags.Packed) == 0 ? command : _commands.Restore(command), raisedTo: null))
+        command = (call.Kind & EntryFlags.Packed) == 0 ? command : _commands.Restore(command);
+        if (_outbox?.Owns(command) == true)
+        {
+            ResultWriter.Write(output, call, new(ResultKind.Outbox, 0), []);
+            return default;
+        }
+
+        switch (Attempt(command, raisedTo: null))
         {
             case CommandRefusedException refused:
                 Warn($"refused a command: {refused.Message}");
@@ -152,6 +162,7 @@ internal sealed class RowExecutor
         object fields = _schema.FieldsOf(_rows);
         CommandContext context = NextContext(raisedTo ?? Version);
         _transaction.Begin(_rows);
+        _transaction.Effects?.Begin();
         RowTransaction.Current = _transaction;
         try
         {
@@ -166,7 +177,7 @@ internal sealed class RowExecutor
                 _instance.Raise(Version, context);
             }
 
-            WriteChanges(fields);
+            WriteChanges(fields, mayRefuse: raisedTo is null);
             if (_transaction.Alarm is { } alarm)
             {
                 int replyBytes = Varint.SizeOf((ulong)_reply.WrittenCount) + _reply.WrittenCount;
@@ -185,11 +196,12 @@ internal sealed class RowExecutor
         }
 
         _transaction.End(rollsBack: false);
+        _transaction.Effects?.Keep(_rows.Position);
         return null;
     }
 
     /// <summary>The fields come last, because only the tables can be rolled back.</summary>
-    private void WriteChanges(object fields)
+    private void WriteChanges(object fields, bool mayRefuse)
     {
         if (_reply.WrittenCount > Limits.ReplyBytesMax)
         {
@@ -198,6 +210,7 @@ internal sealed class RowExecutor
         }
 
         BeginChanges(_reply.WrittenSpan);
+        RowEffects.Write(_changes, _transaction.Effects is { } effects ? effects.Write(mayRefuse) : []);
         _transaction.WriteTables(_changes);
         if (_schema.Fields.IsUnchanged(fields, _instance))
         {

@@ -35,8 +35,12 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     public ulong Position => _rows.Position;
 
-    /// <summary>Commands from before the first transaction run on every replica.</summary>
-    public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields;
+    /// <summary>Commands from before the first transaction run on every replica. A backlog has a lock, which
+    /// its readers hold during scans.</summary>
+    public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields || Effects is not null;
+
+    /// <summary>Null unless the class has an outbox.</summary>
+    internal IRowEffects? Effects { get; init; }
 
     internal IRowHost Host => host;
 
@@ -81,7 +85,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     }
 
     /// <returns>The reply, valid until the next entry.</returns>
-    internal ReadOnlySpan<byte> Apply(ResultHead head, ReadOnlySpan<byte> body)
+    internal ReadOnlySpan<byte> Apply(ResultHead head, ReadOnlySpan<byte> body, scoped in CommittedEntry entry)
     {
         if (head.Kind is ResultKind.FirstPart or ResultKind.Part)
         {
@@ -97,8 +101,16 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
         var reader = new ByteReader(head.Kind == ResultKind.Last ? JoinParts() : body);
         _ = reader.TryBytes(int.MaxValue, out ReadOnlySpan<byte> reply);
+        ReadOnlySpan<byte> changes = reader.Rest;
+        ReadOnlySpan<byte> effects = RowEffects.Take(ref changes);
+        if (!effects.IsEmpty || Position == 0)
+        {
+            RowEffects.RequireSameKind(Effects, isStored: !effects.IsEmpty);
+            Effects?.Store(effects, Position, entry);
+        }
+
         (_captured, _parts) = (null, HasParts ? [] : _parts);
-        _rows.Apply(reader.Rest);
+        _rows.Apply(changes);
         _rows.Position++;
         return reply;
     }
@@ -139,7 +151,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     /// <returns>Null while the state is that of a class without tables, in the format of a deterministic one.</returns>
     internal IComparableState? CaptureSnapshot() =>
-        Position > 0 || HasTables ? new RowSnapshot(Capture(), [.. _parts]) : null;
+        Position > 0 || HasTables ? new RowSnapshot(Capture(), [.. _parts]) { Backlog = Effects?.Capture() } : null;
 
     /// <returns>False, and nothing is read, if the snapshot is that of a deterministic class.</returns>
     internal async Task<bool> TryRestoreAsync(PipeReader reader, CancellationToken cancellationToken)
@@ -147,6 +159,12 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         RowSnapshot? snapshot = await RowSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
         RowVersion? rows = snapshot?.Rows;
         object? fields = rows is null ? null : schema.FieldsOf(rows);
+        if (snapshot is not null)
+        {
+            RowEffects.RequireSameKind(Effects, isStored: snapshot.Backlog is not null);
+            Effects?.Restore(snapshot.Backlog!());
+        }
+
         (_rows, _parts) = (rows is { Position: > 0 } ? rows : new(), [.. snapshot?.Parts ?? []]);
         (_captured, _loaded, _formerVersion, _version) = (null, null, null, -1);
         Former = rows is { Position: 0 } ? rows : null;

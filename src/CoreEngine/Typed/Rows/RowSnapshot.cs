@@ -30,7 +30,13 @@ internal sealed record RowSnapshot(RowVersion Rows, byte[][] Parts) : IComparabl
         /// <summary>Changes that add rows.</summary>
         Rows,
         Part,
+
+        /// <summary>An outbox's backlog.</summary>
+        Backlog,
     }
+
+    /// <summary>Serializes the outbox's backlog. Null for a class without one.</summary>
+    internal Func<byte[]>? Backlog { get; init; }
 
     internal static ReadOnlySpan<byte> Tag => "TSR1"u8;
 
@@ -49,6 +55,7 @@ internal sealed record RowSnapshot(RowVersion Rows, byte[][] Parts) : IComparabl
 
         using Stream stream = reader.AsStream(leaveOpen: true);
         (RowVersion rows, List<byte[]> parts, byte[] head, byte[] bytes) = (new(), [], new byte[HeadBytes], []);
+        byte[]? backlog = null;
         while (true)
         {
             await stream.ReadExactlyAsync(head, cancellationToken).ConfigureAwait(false);
@@ -63,9 +70,12 @@ internal sealed record RowSnapshot(RowVersion Rows, byte[][] Parts) : IComparabl
                 case Section.Part:
                     parts.Add(bytes[..length]);
                     break;
+                case Section.Backlog:
+                    backlog = bytes[..length];
+                    break;
                 case Section.End:
                     rows.Position = BinaryPrimitives.ReadUInt64LittleEndian(bytes);
-                    return new(rows, [.. parts]);
+                    return new(rows, [.. parts]) { Backlog = backlog is null ? null : () => backlog };
                 default:
                     throw new InvalidDataException("The snapshot has a section from a later CoreEngine.");
             }
@@ -108,6 +118,11 @@ internal sealed record RowSnapshot(RowVersion Rows, byte[][] Parts) : IComparabl
         foreach (byte[] part in Parts)
         {
             yield return (Section.Part, part);
+        }
+
+        if (Backlog is not null)
+        {
+            yield return (Section.Backlog, Backlog());
         }
 
         byte[] position = new byte[sizeof(ulong)];

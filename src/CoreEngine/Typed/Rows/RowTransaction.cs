@@ -31,6 +31,9 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
 
     internal bool IsQuery => isQuery;
 
+    /// <summary>Where a command emits. Null in a query, and for a class without an outbox.</summary>
+    internal IEffectDraft? Effects { get; init; }
+
     internal RowVersion Rows { get; private set; } = null!;
 
     internal ArrayBufferWriter<byte> Json { get; private set; } = new();

@@ -22,6 +22,8 @@ internal sealed class AlarmProgress
     /// <summary>The time between two comparisons of a whole large state, as a multiple of what one takes.</summary>
     private const int RestWhileMoving = 10, RestWhileStuck = 50;
 
+    private const string Idle = "its method changes nothing, and must move that time on";
+
     private volatile bool _comparesWhole;
     private Sample? _latest;
     private Sample? _lastWhole;
@@ -59,23 +61,21 @@ internal sealed class AlarmProgress
 
     /// <summary>Judges the run that has just been applied.</summary>
     /// <returns>Null if it made progress, and otherwise the remedy.</returns>
-    internal string? FindStall()
+    internal string? FindStall() => Interlocked.Exchange(ref _latest, null) is not { } sample ? Idle
+        : sample.IsTransaction ? JudgeTransaction(sample)
+        : JudgeMarks(sample);
+
+    private string? JudgeTransaction(Sample sample)
     {
-        const string Idle = "its method changes nothing, and must move that time on";
-        if (Interlocked.Exchange(ref _latest, null) is not { } sample)
-        {
-            return Idle;
-        }
+        _transactionsMax ??= sample.ItemsMax + RunsMax;
+        return !sample.HasChanged ? Idle
+            : ++_runs > _transactionsMax ? $"its method has run over {_transactionsMax} times, and must move that "
+                + "time on, or do more in each run"
+            : null;
+    }
 
-        if (sample.IsTransaction)
-        {
-            _transactionsMax ??= sample.ItemsMax + RunsMax;
-            return !sample.HasChanged ? Idle
-                : ++_runs > _transactionsMax ? $"its method has run over {_transactionsMax} times, and must move that "
-                    + "time on, or do more in each run"
-                : null;
-        }
-
+    private string? JudgeMarks(Sample sample)
+    {
         if (sample.IsWhole)
         {
             (_lastWhole, _runsMax) = (sample, long.Clamp(sample.ItemsMax - _growth, RunsMin, RunsMax));

@@ -11,10 +11,11 @@ internal static class CallRules
     internal static Diagnostic? Check(MemberAccessExpressionSyntax callee, SemanticModel model, Project project)
     {
         // A command that is called on IGroup.Machine bypasses the log.
-        if (callee.Expression is MemberAccessExpressionSyntax { Name.Identifier.Text: "Machine" }
-            && model.GetSymbolInfo(callee).Symbol is { } method && method.IsMarked("Command"))
+        if (callee.Expression is MemberAccessExpressionSyntax { Name.Identifier.Text: "Machine" } machine
+            && model.GetSymbolInfo(callee).Symbol is { } method && method.IsMarked("Command")
+            && model.GetTypeInfo(machine.Expression).Type.Extends("CoreEngine.IGroup"))
         {
-            return new Finding(Rules.QueryChanges, callee.GetLocation(), method.ContainingType.Name)
+            return new Finding(Rules.DirectCall, callee.GetLocation(), method.Name)
                 .ToDiagnostic(DiagnosticSeverity.Error);
         }
 

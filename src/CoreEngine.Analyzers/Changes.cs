@@ -7,7 +7,8 @@ namespace CoreEngine.Analyzers;
 
 /// <summary>Finds what an operation changes, as <see cref="Origins"/>. An instance is for one thread.</summary>
 /// <param name="storesFields">Private fields are state too, so a getter that fills a cache changes it.</param>
-internal sealed class Changes(Project project, bool storesFields = false)
+/// <param name="onlyTables">Counts only the setting and removing of a table's rows.</param>
+internal sealed class Changes(Project project, bool storesFields = false, bool onlyTables = false)
 {
     private const int CallDepthMax = 32;
 
@@ -66,20 +67,28 @@ internal sealed class Changes(Project project, bool storesFields = false)
     /// </summary>
     private static bool IsMutator(IMethodSymbol method) => Mutators.Contains(method.Name)
         && method.OriginalDefinition.ReturnType.ItemType() is null
-        && (method.IsIn("System.Collections") || method.IsIn("System.Text.StringBuilder"))
+        && (method.IsIn("System.Collections") || method.IsIn("System.Text.StringBuilder")
+            || method.ContainingType.IsTable())
         && !method.IsIn("System.Collections.Immutable");
 
     private static bool ChangesArray(IMethodSymbol method) => method.Name is "Sort" or "Reverse" or "Clear" or "Fill"
         && method.ContainingType.FullName() is "System.Array" or "System.MemoryExtensions";
 
-    private IEnumerable<IOperation> Changed(IOperation operation) => !storesFields ? TargetsOf(operation)
+    private IEnumerable<IOperation> Changed(IOperation operation) =>
+        onlyTables
+            ? TargetsOf(operation).Where(it => (operation.IsInvocation() ? it.Type : it.Receiver()?.Type).IsTable())
+        : !storesFields ? TargetsOf(operation)
         : (operation is ICoalesceAssignmentOperation { Target: var cache } ? [cache] : TargetsOf(operation))
             .Where(it => (operation.IsInvocation() || IsStorage(it)) && !it.Symbol().IsMarked("NotStored"));
 
     private ISymbol[] InCallee(IOperation call)
     {
-        bool runsCode = call.IsInvocation() || (storesFields && call is IPropertyReferenceOperation);
-        if (!runsCode || _callDepth == CallDepthMax || project.CodeOf(call) is not { } code)
+        bool runsCode = call.IsInvocation() || ((storesFields || onlyTables) && call is IPropertyReferenceOperation);
+
+        // A flag, as in Find(id, create: false), may turn the change off.
+        bool hasFlag = onlyTables
+            && call.ChildOperations.Any(static it => it is IArgumentOperation { Value.ConstantValue.Value: bool });
+        if (!runsCode || hasFlag || _callDepth == CallDepthMax || project.CodeOf(call) is not { } code)
         {
             return [];
         }

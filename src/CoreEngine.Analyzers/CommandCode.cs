@@ -93,7 +93,9 @@ internal sealed class CommandCode
 
     private void Reach(ISymbol? member, IOperation? call)
     {
+        // The initializer of a static or a state machine's member runs once, so a retry cannot repeat its effects.
         if (member is IMethodSymbol { MethodKind: MethodKind.LocalFunction }
+            || (Machine.IsTransactional && member is IFieldSymbol or IPropertySymbol && Origins.IsShared(member))
             || (Project.BodyOf(member) ?? ConstructedValueOf(member)) is not { } body)
         {
             return;

@@ -5,7 +5,7 @@ using Microsoft.CodeAnalysis.Operations;
 
 namespace CoreEngine.Analyzers;
 
-/// <summary>Applies every rule for commands to one state machine.</summary>
+/// <summary>Applies the rules for commands to a state machine that runs them on every replica.</summary>
 internal static class CommandRules
 {
     internal static IEnumerable<Finding> Check(CommandCode code)
@@ -44,7 +44,7 @@ internal static class CommandRules
         : code.Machine.Kind is not MachineKind.Persistent
             || !(rule.Equals(Rules.InputOutput) || rule.Equals(Rules.Concurrency));
 
-    private static bool IsOutsideState(ISymbol origin, CommandCode code)
+    internal static bool IsOutsideState(ISymbol origin, CommandCode code)
     {
         bool isOutside = origin.IsStatic
             ? code.Project.Declares(origin) && origin.Attribute("ThreadStatic") is null

@@ -34,6 +34,9 @@ internal sealed class Enumeration
         ];
     }
 
+    /// <summary>A value object keeps its data when a static instance, such as a default, is edited.</summary>
+    internal bool IsValue => HasEquals && !IsArdalis && !IsClosed;
+
     /// <summary>The whole source is known, and it creates nothing but the static instances.</summary>
     private bool IsClosed => _isClosed ??= _project.Declares(_type) && Family.All(it => !IsPartial(it)
             && ((it.DeclaredAccessibility == Accessibility.Private && !it.Is(_type))
@@ -42,9 +45,6 @@ internal sealed class Enumeration
         && !Members.Any(member => StepsOf(member).Any(step => Creates(step) && !IsInstance(step, member)));
 
     private bool IsArdalis => _type.SelfAndBases().Any(static it => it.IsIn("Ardalis.SmartEnum"));
-
-    /// <summary>A value object keeps its data when a static instance, such as a default, is edited.</summary>
-    private bool IsValue => HasEquals && !IsArdalis && !IsClosed;
 
     private bool HasEquals => _type.SelfAndBases().Any(static it =>
         it.SpecialType == 0 && it.GetMembers("Equals").Any(static each => each.IsOverride));
@@ -117,9 +117,7 @@ internal sealed class Enumeration
     private bool CanStoreFields(Unit unit) =>
         !IsArdalis && Family.All(unit.CanUse) && FieldsOf(_type).All(static it => IsPlain(it.Type)) && !IsRecursive;
 
-    private IEnumerable<INamedTypeSymbol> FamilyOf(INamedTypeSymbol type) => type.IsSealed ? [type]
-        : _project.TypesNear(type).Where(it => it.SelfAndBases().Skip(1).Concat(it.AllInterfaces)
-            .Any(parent => parent.OriginalDefinition.Is(type.OriginalDefinition))).Append(type);
+    private IEnumerable<INamedTypeSymbol> FamilyOf(INamedTypeSymbol type) => _project.SubclassesOf(type).Append(type);
 
     private IEnumerable<IFieldSymbol> FieldsOf(ITypeSymbol type) =>
         type is INamedTypeSymbol named && (_project.Declares(type) || _project.IsLibrary(type))

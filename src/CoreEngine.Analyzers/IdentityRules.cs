@@ -27,21 +27,22 @@ internal static class IdentityRules
             return [];
         }
 
-        var captures =
-            from constructor in code.Machine.Type.InstanceConstructors
-            from step in code.Project.BodyOf(constructor).DescendantsAndSelf()
-            where CapturesState(step)
-            select (Owner: (ISymbol)constructor, Operation: step);
         var queries =
             from query in code.Machine.Queries
             from step in code.Project.BodyOf(query).DescendantsAndSelf()
             select (Owner: query, Operation: step);
         return code.Steps.Concat(queries)
             .Where(it => Compares(it.Operation, code.Project) || StoresStatic(it.Operation, code.Project))
-            .Concat(captures)
+            .Concat(FindCaptures(code))
             .Select(static it => new Finding(
                 Rules.Identity, it.Operation.Syntax.GetLocation(), it.Operation.Text(), it.Owner.Label()));
     }
+
+    internal static IEnumerable<(ISymbol Owner, IOperation Operation)> FindCaptures(CommandCode code) =>
+        from constructor in code.Machine.Type.InstanceConstructors
+        from step in code.Project.BodyOf(constructor).DescendantsAndSelf()
+        where CapturesState(step)
+        select ((ISymbol)constructor, step);
 
     private static bool Compares(IOperation step, Project project) => step switch
     {
@@ -151,5 +152,6 @@ internal static class IdentityRules
         && assignment.Target.Symbol().IsMarked("NotStored")
         && assignment.Value.DescendantsAndSelf().Any(static it =>
             it is IMemberReferenceOperation { Type: { IsReferenceType: true, Name: not "String" } } use
-            && Machine.IsStateProperty(use.Member) && !it.Ancestors().Any(Operations.IsFunction));
+            && !use.Type.IsTable() && Machine.IsStateProperty(use.Member)
+            && !it.Ancestors().Any(Operations.IsFunction));
 }

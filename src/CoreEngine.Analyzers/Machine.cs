@@ -57,13 +57,17 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
     internal bool UndoesAssignments =>
         kind is MachineKind.Outbox || type.Attribute("Replicated").Argument("UndoesAssignments").Value is true;
 
-    /// <summary>The engine's base class or interface, with the application's type arguments.</summary>
-    /// <summary>The source generator completes it. No release has such a class, so its findings are errors.</summary>
+    /// <summary>It is a replicated class, which the source generator completes, or the base class of one.</summary>
     internal bool IsGenerated => engineType.Name.StartsWith("Replicated", System.StringComparison.Ordinal);
 
+    internal bool IsTransactional => IsGenerated && type.IsTransactional();
+
+    /// <summary>Only its subclasses say whether they are deterministic. Their checks cover its code.</summary>
+    internal bool IsUndecided => IsGenerated && kind is MachineKind.Typed && !type.IsMarked("Replicated");
+
     /// <summary>What the engine calls for a command, and the members whose initializers make the first state.</summary>
-    internal IEnumerable<ISymbol> EntryPoints => Overrides.Concat(DueTimes)
-        .Concat(Members.Where(static it => it.IsMarked("Command") || it.IsMarked("Alarm") || IsStoredMember(it)));
+    internal IEnumerable<ISymbol> EntryPoints => Overrides.Concat(DueTimes).Concat(Members.Where(it =>
+        it.IsMarked("Command") || it.IsMarked("Alarm") || (!IsTransactional && IsStoredMember(it))));
 
     /// <summary>The methods of a replicated class that run on one replica only.</summary>
     internal IEnumerable<ISymbol> Queries => Members.Where(static it => it.IsMarked("Query")).Concat(DueTimes);

@@ -39,6 +39,11 @@ internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProv
     internal IEnumerable<INamedTypeSymbol> TypesNear(ITypeSymbol type) =>
         IsLibrary(type) ? Types.Concat(TypesIn(type.ContainingAssembly.GlobalNamespace)) : Types;
 
+    /// <summary>The types that derive from a class or implement an interface. A generic one is its definition.
+    /// </summary>
+    internal IEnumerable<INamedTypeSymbol> SubclassesOf(ITypeSymbol type) => type.IsSealed ? []
+        : TypesNear(type).Where(it => it.SelfAndBases().Skip(1).Concat(it.AllInterfaces).Any(type.Is));
+
     internal string? PathOf(IAssemblySymbol assembly) =>
         (compilation.GetMetadataReference(assembly) as PortableExecutableReference)?.FilePath;
 

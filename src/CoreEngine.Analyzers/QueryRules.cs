@@ -35,9 +35,13 @@ internal sealed class QueryRules
         IOperation? query = call.Arguments.FirstOrDefault(static each => each.Parameter?.Name is "query")?.Value
             .WithoutConversions();
         IOperation? body = query is IMethodReferenceOperation method ? project.BodyOf(method.Method) : query;
-        return body is not null && Machine.Of(call.TargetMethod.TypeArguments[0] as INamedTypeSymbol) is { } machine
-            ? new QueryRules(project.CommandsOf(machine)).Check(body)
-            : [];
+        return Machine.Of(call.TargetMethod.TypeArguments[0] as INamedTypeSymbol) switch
+        {
+            { IsTransactional: true } => TransactionRules.CheckQuery(project, body),
+            { IsUndecided: false } machine when body is not null =>
+                new QueryRules(project.CommandsOf(machine)).Check(body),
+            _ => [],
+        };
     }
 
     /// <summary>The caller of a replicated class's query gets a copy, so only changes are mistakes.</summary>

@@ -71,6 +71,32 @@ internal static class Rules
         "ASP.NET Core's request delegate generator cannot see the generated '{0}', so its code may not compile. "
         + "Declare the lambda's return type, as in 'async Task<IResult> (...) =>'.");
 
+    internal static readonly DiagnosticDescriptor DirectCall = Reworded(
+        QueryChanges, "'{0}' is a command, and a call on Machine bypasses the log. Call {0}Async on the group.");
+
+    internal static readonly DiagnosticDescriptor OutsideWork = Reworded(
+        Concurrency,
+        "'{0}' in '{1}' runs code outside the command's transaction, which may fail or run again. Use tables only on "
+        + "the command's thread, and start other work through an outbox.");
+
+    internal static readonly DiagnosticDescriptor OutsideWrite = Reworded(
+        InputOutput,
+        "'{0}' in '{1}' is not undone if the command fails, and is repeated if the command runs again. Send it "
+        + "through an outbox.");
+
+    internal static readonly DiagnosticDescriptor OutsideTransaction = Reworded(
+        OutsideState,
+        "'{1}' changes '{0}', which is not replicated, and is not undone if the command fails. Move it into a stored "
+        + "field or a table.");
+
+    internal static readonly DiagnosticDescriptor QueryChangesTable = Reworded(
+        QueryChanges, "The query sets or removes a row of '{0}', which throws. Make the change in a command.");
+
+    internal static readonly DiagnosticDescriptor StaleCapture = Reworded(
+        Identity,
+        "'{0}' in '{1}' keeps a stored field's initial object, but commands and queries get copies of the field. Read "
+        + "the field at each use.");
+
     internal static readonly ImmutableArray<DiagnosticDescriptor> All =
     [
         Failure, Clock, Randomness, HashCode, Concurrency, InputOutput, Culture, OutsideState, HashOrder, LateRejection,
@@ -79,4 +105,8 @@ internal static class Rules
 
     private static DiagnosticDescriptor Rule(string id, string title, string message) =>
         new(id, title, message, "CoreEngine", DiagnosticSeverity.Warning, isEnabledByDefault: true);
+
+    /// <summary>The same ID for another cause, such as one in a transactional class.</summary>
+    private static DiagnosticDescriptor Reworded(DiagnosticDescriptor rule, string message) =>
+        Rule(rule.Id, $"{rule.Title}", message);
 }

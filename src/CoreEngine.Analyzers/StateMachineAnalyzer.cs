@@ -11,7 +11,7 @@ using Microsoft.CodeAnalysis.Operations;
 
 namespace CoreEngine.Analyzers;
 
-/// <summary>Warns of code that can make replicas differ.</summary>
+/// <summary>Warns of code that can make replicas differ, or that a transaction cannot undo.</summary>
 [DiagnosticAnalyzer(LanguageNames.CSharp)]
 public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
 {
@@ -34,16 +34,20 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
     /// <summary>Binds nothing until it meets a state machine or a query.</summary>
     private sealed class Run(Project project)
     {
-        private readonly ConcurrentDictionary<(string, Location, string), bool> _reported = new();
+        private readonly ConcurrentDictionary<(DiagnosticDescriptor, Location, string), bool> _reported = new();
 
         internal void CheckType(SymbolAnalysisContext context)
         {
-            if (Machine.Of(context.Symbol as INamedTypeSymbol) is { } machine)
+            if (Machine.Of(context.Symbol as INamedTypeSymbol) is { IsUndecided: false } machine)
             {
-                Report(context.ReportDiagnostic, machine.Type.Name, machine.Type.Locations[0], () =>
-                    CommandRules.Check(project.CommandsOf(machine)).Concat(QueryRules.Check(project, machine))
-                        .Concat(IdentityRules.Check(project.CommandsOf(machine))),
-                    machine.IsGenerated ? DiagnosticSeverity.Error : DiagnosticSeverity.Warning);
+                Report(
+                    context.ReportDiagnostic,
+                    machine.Type.Name,
+                    machine.Type.Locations[0],
+                    () => Check(project.CommandsOf(machine)),
+                    machine is { IsGenerated: true, IsTransactional: false }
+                        ? DiagnosticSeverity.Error
+                        : DiagnosticSeverity.Warning);
             }
         }
 
@@ -66,6 +70,11 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
                 Report(context.ReportDiagnostic, name, callee.GetLocation(), () => QueryRules.Check(project, call));
             }
         }
+
+        private IEnumerable<Finding> Check(CommandCode code) => code.Machine.IsTransactional
+            ? TransactionRules.Check(code)
+            : CommandRules.Check(code).Concat(QueryRules.Check(project, code.Machine))
+                .Concat(IdentityRules.Check(code));
 
         private void Report(
             Action<Diagnostic> report,

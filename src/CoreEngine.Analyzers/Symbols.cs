@@ -41,6 +41,15 @@ internal static class Symbols
     internal static bool Extends(this ITypeSymbol? type, string name) =>
         type is not null && type.SelfAndBases().Concat(type.AllInterfaces).Any(each => each.FullName() == name);
 
+    internal static bool IsTable(this ITypeSymbol? type) =>
+        type is INamedTypeSymbol { Name: "Table", Arity: 2 } && type.FullName() is "CoreEngine.Table";
+
+    /// <summary>For a state machine: whether only the leader runs its commands, and the log has their changes.
+    /// </summary>
+    internal static bool IsTransactional(this INamedTypeSymbol machine) => machine.IsMarked("Replicated")
+        && machine.Attribute("Replicated").Argument("Deterministic").Value is not true
+        && !machine.Extends("CoreEngine.ReplicatedDatabase");
+
     internal static ITypeSymbol? WithoutNullable(this ITypeSymbol? type) =>
         type is INamedTypeSymbol { OriginalDefinition.SpecialType: SpecialType.System_Nullable_T } nullable
             ? nullable.TypeArguments[0]

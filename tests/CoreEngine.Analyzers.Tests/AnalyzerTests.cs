@@ -47,6 +47,8 @@ public class AnalyzerTests
     [InlineData("JsonFormat")]
     [InlineData("Rejects")]
     [InlineData("Discards")]
+    [InlineData("Transactions")]
+    [InlineData("Tables")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")
     {
         string source = Read($"{name}.txt");
@@ -83,6 +85,8 @@ public class AnalyzerTests
     [InlineData("Unstorable")]
     [InlineData("JsonFormat")]
     [InlineData("Discards")]
+    [InlineData("Transactions")]
+    [InlineData("Tables")]
     public async Task Code_that_does_not_compile_fails_no_check(string name)
     {
         var random = new Random(1);
@@ -97,25 +101,37 @@ public class AnalyzerTests
         IEnumerable<string> ids = new StateMachineAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id);
         string manual = Read("docs/reference/warnings.md");
         Assert.Equal(
-            [.. ids, "CE1020", "CE1021", "CE1022"],
+            [.. ids, "CE1020", "CE1021", "CE1022", "CE1023"],
             Regex.Matches(manual, @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
         Assert.Equal(ids, Regex.Matches(Read("CoreEngine.targets"), @"CE\d+").Select(static id => id.Value));
     }
 
     [Fact]
-    public async Task Every_finding_in_a_replicated_class_is_an_error() => Assert.Equal(
+    public async Task Every_finding_in_a_deterministic_class_is_an_error() => Assert.Equal(
         [DiagnosticSeverity.Error],
         (await AnalyzeAsync(Read("Replicated.txt"), "")).Select(it => it.Severity).Distinct());
 
     [Fact]
-    public void Only_commands_that_cannot_enlarge_the_state_pass_a_full_memory_budget()
+    public async Task A_finding_in_a_transactional_class_is_an_error_only_if_the_code_must_fail()
+    {
+        string source = Read("Transactions.txt");
+        int wrong = source.IndexOf("partial class Wrong", StringComparison.Ordinal);
+
+        Assert.All(await AnalyzeAsync(source, ""), it => Assert.Equal(
+            it.Location.SourceSpan.Start > wrong ? DiagnosticSeverity.Error : DiagnosticSeverity.Warning, it.Severity));
+    }
+
+    [Theory]
+    [InlineData("Growth.txt")]
+    [InlineData("TableGrowth.txt")]
+    public void Only_commands_that_cannot_enlarge_the_state_pass_a_full_memory_budget(string name)
     {
         Compilation shop =
-            Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(Read("Growth.txt"))), out var refused);
+            Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(Read(name))), out var refused);
         Assert.Empty(refused);
         Assert.DoesNotContain(shop.GetDiagnostics(), static it => it.Severity == DiagnosticSeverity.Error);
         Assert.Equal(
-            Regex.Matches(Read("Growth.txt"), @"Frees\w+(?=\()").Select(static it => it.Value),
+            Regex.Matches(Read(name), @"Frees\w+(?=\()").Select(static it => it.Value),
             Regex.Matches($"{shop.SyntaxTrees.Last()}", @"@(\w+) \{ get; \}.*FreesMemory = true")
                 .Select(static it => it.Groups[1].Value));
     }
@@ -148,7 +164,7 @@ public class AnalyzerTests
         Compilation compilation = Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source)), out var refused);
         var all = await compilation
             .WithAnalyzers(
-                [new StateMachineAnalyzer(), new DiscardAnalyzer(), new StoredTypeAnalyzer()],
+                [new StateMachineAnalyzer(), new DiscardAnalyzer(), new StoredTypeAnalyzer(), new CollectionAnalyzer()],
                 new AnalyzerOptions([], new Settings(setting)))
             .GetAllDiagnosticsAsync();
         string errors =

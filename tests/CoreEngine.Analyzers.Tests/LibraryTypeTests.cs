@@ -2,6 +2,7 @@
 // application, and run the generated serializer.
 using System;
 using System.IO;
+using System.Linq;
 using System.Text.Json;
 using System.Threading.Tasks;
 using Xunit;
@@ -194,6 +195,20 @@ public sealed class LibraryTypeTests
         using Release release = new(library, Root("A", "default!"), isReference: isReference);
 
         Assert.Contains(error, Assert.Single(await release.ErrorsAsync()), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("public class A { List<int> _items = []; }", "A? _a", "CE1023")]
+    [InlineData("public class A { List<int> _items = []; }", "readonly Table<int, A> _a = new()", "")]
+    [InlineData("public class A { string? _text; public string Text => _text ??= \"a\"; }", "A? _a", "")]
+    [InlineData("public struct A { byte _high, _low; }", "readonly Table<A, int> _a = new()", "")]
+    [InlineData("public struct A { double _value; }", "readonly Table<A, int> _a = new()", "CE1021")]
+    public async Task The_rules_of_a_transactional_class_see_private_fields(string library, string field, string id)
+    {
+        using Release release =
+            new(library, $"[Replicated] partial class Shop {{ {field}; [Command] public void Add() {{ }} }}");
+
+        Assert.Equal(id, string.Concat((await release.ErrorsAsync()).Select(static it => it.Split(' ')[0])));
     }
 
     [Fact]

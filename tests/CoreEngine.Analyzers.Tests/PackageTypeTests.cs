@@ -1,6 +1,7 @@
 // Goal: the types of common packages and of the framework come back equal. Method: copy values through a real build.
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Net;
 using System.Numerics;
 using System.Text;
@@ -25,6 +26,17 @@ public sealed partial class PackageTypeTests
         await Release.RestoreAsync(till, restored);
 
         Assert.Equal(sale, restored.Find(OrderId.From(42)));
+    }
+
+    [Fact]
+    public void Value_objects_are_keys_of_tables()
+    {
+        Stock stock = new();
+        stock.Put(Sku.From("tea"), OrderId.From(10));
+        stock.Put(Sku.From("tea"), OrderId.From(9));
+        stock.Put(Sku.From("rye"), OrderId.From(11));
+
+        Assert.Equal([OrderId.From(11), OrderId.From(9), OrderId.From(10)], stock.Orders());
     }
 
     [Theory]
@@ -86,6 +98,18 @@ public sealed partial class PackageTypeTests
         public List<string> Tags => field ??= [];
 
         public string Name { get => field; init => field = value.Trim(); } = null!;
+    }
+
+    [Replicated]
+    internal sealed partial class Stock
+    {
+        private readonly Table<(Sku Item, OrderId Order), Instant> _sold = new();
+
+        [Command]
+        public void Put(Sku item, OrderId order) => _sold[(item, order)] = Instant.MinValue;
+
+        [Query]
+        public OrderId[] Orders() => [.. _sold.Keys.Select(static it => it.Order)];
     }
 
     [Replicated(Deterministic = true)]

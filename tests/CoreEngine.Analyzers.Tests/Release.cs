@@ -49,7 +49,8 @@ internal sealed class Release : IDisposable
 
     internal async Task<string[]> ErrorsAsync() =>
     [
-        .. _refused.Concat(await _program.WithAnalyzers([new StoredTypeAnalyzer()]).GetAnalyzerDiagnosticsAsync())
+        .. _refused.Concat(await _program.WithAnalyzers([new StoredTypeAnalyzer(), new CollectionAnalyzer()])
+                .GetAnalyzerDiagnosticsAsync())
             .Select(static it => $"{it.Id} {it.GetMessage(CultureInfo.InvariantCulture)}"),
     ];
 

@@ -32,9 +32,6 @@ internal sealed class ClassWriter(Unit unit)
     private bool HasEngineBase => Base is "CoreEngine.Generated.ReplicatedClass" or "CoreEngine.ReplicatedDatabase"
         or "CoreEngine.Recipes.Outbox.ReplicatedOutbox";
 
-    private bool IsTransactional => Base is not "CoreEngine.ReplicatedDatabase"
-        && _type.Attribute("Replicated").Argument("Deterministic").Value is not true;
-
     internal string Write()
     {
         MethodModel[] all = [.. MethodModel.In(_type)];
@@ -42,6 +39,12 @@ internal sealed class ClassWriter(Unit unit)
         if (!Nesting.All(CheckDeclaration) || (isMachine && !CheckMachine()))
         {
             return Header;
+        }
+
+        if (isMachine)
+        {
+            TableRules.Check(unit);
+            new Escapes(unit).Check();
         }
 
         MethodModel[] methods = [.. all.Where(it => it.Check(unit, all))];
@@ -100,7 +103,7 @@ internal sealed class ClassWriter(Unit unit)
         List<string> members = Base is "CoreEngine.ReplicatedDatabase"
             ? []
             : [$"model.AddState(this, {_codecs.Objects.OfFields(_type, _type, isMachine: true)});"];
-        if (IsTransactional)
+        if (_type.IsTransactional())
         {
             members.AddRange(["model.UseTransactions();", .. TableField.In(unit).Select(it => it.Write(_codecs))]);
         }
@@ -111,7 +114,7 @@ internal sealed class ClassWriter(Unit unit)
             $"model.Configure({Code.Of(unit.KeepsJsonFormat)}, {Code.Of(unit.RestoresCopies)}, {UndoesAssignments()}, "
             + $"{unit.Reads}, {unit.Writes});");
         members.AddRange(methods.Select(it => it.IsAlarm
-            ? new AlarmModel(unit, it).Declare(IsTransactional)
+            ? new AlarmModel(unit, it).Declare(_type.IsTransactional())
             : $"model.AddMethod(Methods.@{it.Symbol.Name});"));
         string parent = HasEngineBase ? "" : " : global::CoreEngine.Generated.ReplicatedClass";
         return Code.Block(

@@ -120,6 +120,7 @@ internal sealed class CodecWriter
     private string? FindObstacle(ITypeSymbol type) => type switch
     {
         { TypeKind: TypeKind.Error } => $"the type '{type}' is unknown, or comes from another source generator.",
+        _ when type.IsTable() => TableRules.Misplaced,
         _ when !_unit.CanUse(type) => $"'{_unit.Type.Name}' cannot use the type '{type}'. Make it internal.",
         { Name: "JsonElement" } when _unit.KeepsJsonFormat =>
             "a JSON context wrote a JsonElement as nested JSON, and a replicated class stores its text. Use a string.",

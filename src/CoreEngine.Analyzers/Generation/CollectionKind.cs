@@ -49,6 +49,9 @@ internal sealed class CollectionKind(string create, string? comparer = null, str
 
     internal static bool IsSorted(ITypeSymbol type) => type.Name.Contains("Sorted") || type.Name is "PriorityQueue";
 
+    internal static bool IsMutable(ITypeSymbol type) =>
+        !(type.Name.Contains("ReadOnly") || type.Name.Contains("Immutable") || type.Name is "IEnumerable");
+
     /// <summary>A dictionary whose keys cannot be names in a JSON object is an array of pairs.</summary>
     internal static bool IsArray(ITypeSymbol type) => Of(type) is not null
         && !(type is INamedTypeSymbol { Arity: 2, Name: not "PriorityQueue" } map
@@ -73,11 +76,9 @@ internal sealed class CollectionKind(string create, string? comparer = null, str
         };
         string[] defaults = HasComparer ? [.. ContractsOf((INamedTypeSymbol)type).Select(DefaultOf)] : [""];
         bool isOrdered = !HasComparer || type.Name is "OrderedDictionary" or "PriorityQueue";
-        bool isMutable =
-            !(type.Name.Contains("ReadOnly") || type.Name.Contains("Immutable") || type.Name is "IEnumerable");
         return $"static it => {items}, static items => {Creation(type, defaults)}, "
             + $"static it => {IsRestorable(type, Built(type))}, "
-            + $"isOrdered: {Code.Of(isOrdered)}, isMutable: {Code.Of(isMutable)}";
+            + $"isOrdered: {Code.Of(isOrdered)}, isMutable: {Code.Of(IsMutable(type))}";
     }
 
     /// <summary>The arguments of <c>ReplicatedModel.Compared</c> that follow the collection.</summary>

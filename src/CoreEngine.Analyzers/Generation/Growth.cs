@@ -27,6 +27,7 @@ internal sealed class Growth(Project project)
 
     private static bool IsHarmless(IMethodSymbol method) => method.IsIn("Microsoft.Extensions.Logging")
         || (method.IsIn("System") && Array.Exists(Harmless, it => method.Name.StartsWith(it, StringComparison.Ordinal)))
+        || (method.ContainingType.IsTable() && method.Name is not ("Add" or "TryAdd"))
         || method.ContainingType is { IsValueType: true } or { SpecialType: SpecialType.System_String }
         || method.ContainingType.FullName() is "System.Linq.Enumerable" or "System.Math"
         || (method.IsIn("System.Collections.Immutable") && method.ContainingType.Name is not "Builder");

@@ -41,7 +41,8 @@ internal sealed class LibraryCode
             .Any(it => Fills(it, field) || Lends(it, field));
 
     /// <returns>Why a stored value of the field could differ between replicas, or null.</returns>
-    internal string? FindObstacle(StoredField field)
+    /// <param name="isCopied">Each query has its own copy of the object, as in a transactional class.</param>
+    internal string? FindObstacle(StoredField field, bool isCopied)
     {
         bool IsHash(CompiledMethod method, int at) => method.Steps[at].Stores(field.Field)
             && method.Steps[at - 1].Called is "GetHashCode" or "ToHashCode" or "Combine"
@@ -49,7 +50,7 @@ internal sealed class LibraryCode
 
         return _methods.Any(it => Enumerable.Range(0, it.Steps.Length).Any(at => IsHash(it, at)))
                 ? "it holds a hash code, which differs in each process."
-            : CollectionKind.Of(field.Type) is null
+            : !isCopied && CollectionKind.Of(field.Type) is null
                 && IsFilledOnlyBy(field, static it => it.Symbol.MethodKind == MethodKind.PropertyGet)
                 ? "a getter fills it, so a query would change one replica's state."
             : null;

@@ -137,7 +137,7 @@ internal sealed class MethodModel(IMethodSymbol method)
 
     private (bool, string)[] RulesOfCall(Unit unit) =>
     [
-        (IsQuery || !MayBeLazy(method.ReturnType, unit.Project, []),
+        (IsQuery || unit.Type.IsTransactional() || !MayBeLazy(method.ReturnType, unit.Project, []),
             "has an IEnumerable in its result, which only the caller's replica would run. Use an array or a list."),
         (method.DeclaredAccessibility is Accessibility.Public or Accessibility.Internal, "must be public or internal."),
         (!IsQuery || !method.ReturnsVoid, "is a query, and must return a value."),

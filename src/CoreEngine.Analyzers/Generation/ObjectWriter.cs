@@ -40,7 +40,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         var library = new LibraryCode(type, unit.Project);
         StoredField[] all = [.. StoredField.Of(type, unit.Project)
             .Where(it => unit.Project.Declares(it.Field) || !(it.IsStackTrace || library.IsCache(it)))];
-        all = [.. all.Where(it => !(isMachine && TableField.IsTable(it.Field.Type)))];
+        all = [.. all.Where(it => !(isMachine && it.Field.Type.IsTable()))];
         StoredField[] fields = [.. all.Where(static it => it.IsStored)];
         string codec = codecs.Declare(name, Creation(type, fields), out bool isNew);
         if (!isNew)
@@ -270,9 +270,10 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
 
     private void CheckLosses(INamedTypeSymbol type, StoredField[] fields, LibraryCode library, bool isMachine)
     {
+        bool isCopied = unit.Type.IsTransactional() && MethodModel.In(unit.Type).Any();
         foreach (StoredField field in fields.Where(it => !unit.Project.Declares(it.Field)))
         {
-            if (library.FindObstacle(field) is { } obstacle)
+            if (library.FindObstacle(field, isCopied) is { } obstacle)
             {
                 _ = unit.CannotStore(field.Declared, $"{obstacle} {IfNoState} {IfForeign}");
             }

@@ -1,7 +1,5 @@
 using System.Linq;
-using System.Runtime.CompilerServices;
 using Microsoft.CodeAnalysis;
-using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace CoreEngine.Analyzers.Generation;
@@ -10,8 +8,6 @@ namespace CoreEngine.Analyzers.Generation;
 [Generator(LanguageNames.CSharp)]
 public sealed class ReplicatedGenerator : IIncrementalGenerator
 {
-    private static readonly ConditionalWeakTable<Compilation, Compilation> Widened = new();
-
     /// <inheritdoc/>
     public void Initialize(IncrementalGeneratorInitializationContext context)
     {
@@ -20,13 +16,7 @@ public sealed class ReplicatedGenerator : IIncrementalGenerator
             static (node, _) => node is TypeDeclarationSyntax,
             static (found, token) =>
             {
-                // By default, the compiler does not load the private fields of other assemblies.
-                Compilation all = Widened.GetValue(
-                    found.SemanticModel.Compilation,
-                    static it => it.WithOptions(it.Options.WithMetadataImportOptions(MetadataImportOptions.All)));
-                var declaration = (TypeDeclarationSyntax)found.TargetNode;
-                var unit = new Unit(
-                    all.GetSemanticModel(declaration.SyntaxTree).GetDeclaredSymbol(declaration, token)!, all);
+                Unit unit = Unit.Of(found.SemanticModel.Compilation, found.TargetNode, token);
                 string source = new ClassWriter(unit).Write();
                 return (Name: unit.Type.FullName(), Source: source, Errors: unit.Errors.Distinct().ToArray());
             });

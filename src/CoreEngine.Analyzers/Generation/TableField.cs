@@ -13,11 +13,9 @@ internal sealed class TableField(StoredField stored)
 
     internal ITypeSymbol Row => ((INamedTypeSymbol)stored.Field.Type).TypeArguments[1];
 
-    internal static bool IsTable(ITypeSymbol type) => type.FullName() is "CoreEngine.Table";
-
     internal static IEnumerable<TableField> In(Unit unit) =>
         from each in StoredField.Of(unit.Type, unit.Project)
-        where each.IsStored && IsTable(each.Field.Type)
+        where each.IsStored && each.Field.Type.IsTable()
         select new TableField(each);
 
     /// <summary>The statement that declares it to the model. Empty after an error.</summary>

@@ -1,5 +1,7 @@
 using System.Collections.Generic;
 using System.Linq;
+using System.Runtime.CompilerServices;
+using System.Threading;
 using Microsoft.CodeAnalysis;
 
 namespace CoreEngine.Analyzers.Generation;
@@ -17,6 +19,8 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
 
     private static readonly DiagnosticDescriptor Malformed =
         Error("CE1021", "A replicated class is declared wrongly", "'{0}' {1}");
+
+    private static readonly ConditionalWeakTable<Compilation, Compilation> Widened = new();
 
     internal INamedTypeSymbol Type => type;
 
@@ -39,6 +43,16 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
     internal string Reads => field ??= Conversion("ReadsWith", "System.ReadOnlySpan<byte>, System.Type");
 
     internal string Writes => field ??= Conversion("WritesCommandsWith", "System.ReadOnlySpan<byte>");
+
+    /// <summary>Binds a type anew, because by default the compiler does not load other assemblies' private fields.
+    /// </summary>
+    internal static Unit Of(Compilation source, SyntaxNode declaration, CancellationToken token)
+    {
+        Compilation all = Widened.GetValue(
+            source, static it => it.WithOptions(it.Options.WithMetadataImportOptions(MetadataImportOptions.All)));
+        SemanticModel model = all.GetSemanticModel(declaration.SyntaxTree);
+        return new((INamedTypeSymbol)model.GetDeclaredSymbol(declaration, token)!, all);
+    }
 
     internal bool CanUse(ISymbol symbol) =>
         compilation.IsSymbolAccessibleWithin(symbol, type) && symbol is not INamedTypeSymbol { IsFileLocal: true };
@@ -66,6 +80,9 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
 
         return holds;
     }
+
+    /// <summary>Reports a rule that the type breaks at one expression.</summary>
+    internal void Refuse(Location at, string rule) => Errors.Add(Diagnostic.Create(Malformed, at, type.Name, rule));
 
     /// <summary>Whether to follow an attribute that a JSON context followed and a class of 0.6.0 did not. Their bytes
     /// differ, and only the user knows which of them wrote the commands that may be retried.</summary>

@@ -8,9 +8,6 @@ namespace CoreEngine.Apply;
 /// </content>
 internal sealed partial class Applier
 {
-    /// <summary>The rest of a transaction that has its ruling, for the next job.</summary>
-    private Action? _resume;
-
     /// <summary>No query can run until a job, a vote or a snapshot ends.</summary>
     internal bool BlocksQueries => Snapshots.HoldsApply || Volatile.Read(ref _state) == Running
         || (_isHeld && !(Gate!.AwaitsQuorum && _progress.Rise is null));
@@ -24,18 +21,6 @@ internal sealed partial class Applier
         Gate?.Starting();
         shard.Calls.Begin(this, "Apply or a query", group);
         shard.RunStateMachine(this);
-    }
-
-    private void ExecuteOrResume(PersistentStore store)
-    {
-        if (Interlocked.Exchange(ref _resume, null) is { } resume)
-        {
-            resume();
-        }
-        else
-        {
-            _ = ExecuteAsync(store);
-        }
     }
 
     private async Task ExecuteAsync(PersistentStore store)
@@ -80,7 +65,8 @@ internal sealed partial class Applier
 
         if (ruling != Ruling.Wait)
         {
-            (_resume, _isHeld) = (held.Rule(ruling), false);
+            held.Rule(ruling);
+            _isHeld = false;
             StartJob();
         }
 

@@ -174,7 +174,7 @@ internal sealed partial class Applier(
         _inside = shard;
         if (Store is not null)
         {
-            ExecuteOrResume(Store);
+            _ = Store.Held?.TryContinue() == true ? null : ExecuteAsync(Store);
             _inside = null;
             return;
         }

@@ -39,6 +39,9 @@ internal sealed class HeldTransaction(Action endJob, Action runQueries) : INotif
 {
     private readonly Lock _lock = new();
     private Action? _continuation;
+
+    /// <summary>The rest of a transaction that has its ruling, for the next job.</summary>
+    private Action? _ruled;
     private Ruling _ruling;
     private bool _isClosed;
 
@@ -101,13 +104,20 @@ internal sealed class HeldTransaction(Action endJob, Action runQueries) : INotif
 
     internal void RunQueries() => runQueries();
 
-    /// <returns>What the next job must call.</returns>
-    internal Action Rule(Ruling ruling)
+    /// <summary>The next job must call <see cref="TryContinue"/>.</summary>
+    internal void Rule(Ruling ruling)
     {
         Invariant.Holds(ruling != Ruling.Wait);
         Invariant.Holds(IsWaiting);
-        _ruling = ruling;
-        return Interlocked.Exchange(ref _continuation, null)!;
+        (_ruling, _ruled, _continuation) = (ruling, _continuation, null);
+    }
+
+    /// <returns>False if no transaction has a ruling, so the job is a new batch.</returns>
+    internal bool TryContinue()
+    {
+        Action? continuation = Interlocked.Exchange(ref _ruled, null);
+        continuation?.Invoke();
+        return continuation is not null;
     }
 
     /// <summary>The group has stopped. Rolls back on this thread, so that the file keeps no lock.</summary>

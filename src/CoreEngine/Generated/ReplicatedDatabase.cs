@@ -37,4 +37,6 @@ public abstract class ReplicatedDatabase : SqliteStateMachine<Invocation, Invoca
     /// <inheritdoc/>
     protected sealed override Invocation Apply(Invocation command, CommandContext context) =>
         _model.Apply(command, context);
+
+    private protected sealed override string NameOf(Invocation command) => command.Name;
 }

@@ -1,11 +1,8 @@
 using System;
 using System.Collections.Generic;
-using System.Data.Common;
-using System.Numerics;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
-using CoreEngine.Generated;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Sqlite;
 using CoreEngine.Typed;
@@ -15,15 +12,15 @@ namespace CoreEngine;
 /// <content>The transaction of a batch or a migration.</content>
 public abstract partial class SqliteStateMachine<TCommand, TReply>
 {
-    /// <summary>After this many exceptions, ever fewer are logged.</summary>
-    private const long LoggedFailures = 16;
-
     /// <summary>The rejections' digest before the current command.</summary>
     private ulong _history;
-    private (long Count, ulong Index) _failures;
+
+    private FailureLog Failures => field ??= new(LogWarning);
 
     (Fingerprint Rows, ulong History) IVotingMachine.TakeChanges() =>
         (Runner.TakeChanges(), Interlocked.Exchange(ref _history, RejectionDigest));
+
+    private protected virtual string? NameOf(TCommand command) => null;
 
     /// <summary>Runs a batch's transaction, and rolls it back if that fails.</summary>
     private async ValueTask CommitAsync(PersistentBatch batch, CancellationToken cancellationToken)
@@ -124,7 +121,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
                 await ApplyCommandsAsync(batch, (command, context) =>
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    held?.Names[context.Index % CommandOutcome.Window] = (command as Invocation)?.Name;
+                    held?.Names[context.Index % CommandOutcome.Window] = NameOf(command);
                     try
                     {
                         return held?.Failed.GetValueOrDefault(context.Index) is { } reason
@@ -141,7 +138,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
                     catch (CommandFailedException failure)
                     {
                         held?.Thrown.Add(context.Index);
-                        LogFailure(context.Index, failure.InnerException!);
+                        Failures.Add(context.Index, failure.InnerException!);
                         throw;
                     }
                 }).ConfigureAwait(false);
@@ -153,88 +150,25 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         }
     }
 
-    /// <summary>The caller gets no stack trace, so the log has it.</summary>
-    private void LogFailure(ulong index, Exception error)
-    {
-        if (index > _failures.Index)
-        {
-            _failures = (_failures.Count + 1, index);
-            if (_failures.Count <= LoggedFailures || BitOperations.IsPow2(_failures.Count))
-            {
-                LogWarning($"rejected the command at index {index}, which threw (failure {_failures.Count}): {error}");
-            }
-        }
-    }
-
     /// <summary>Leaves a transaction open, which is empty if the rise has failed.</summary>
     private void Migrate(VersionRise rise, HeldTransaction? held)
     {
         ulong index = rise.Context.Index;
         BeginAttempt(held);
         held?.Names[index % CommandOutcome.Window] = null;
-        rise.Failure = held?.Failed.GetValueOrDefault(index) ?? TryMigrate(rise, held);
+        _isReset = false;
+        rise.Failure = held?.Failed.GetValueOrDefault(index)
+            ?? (held is not null && rise.Context.ApplicationVersion > ApplicationVersion
+                ? "This release does not declare that version."
+                : Migrations.TryRun(Runner, Record, rise, it => Raise(it), mayFail: Rules.Secret is not null));
         if (rise.Failure is not null)
         {
+            held?.Thrown.Add(index);
             RollBack();
             Runner.ExecutePrepared("BEGIN IMMEDIATE");
         }
 
         ((IReleasedMachine)this).Outcomes?.Add(
             rise.Context, [(byte)(rise.Failure is null ? CommandStatus.Applied : CommandStatus.Rejected)], null);
-    }
-
-    /// <returns>Null, or what has failed.</returns>
-    private string? TryMigrate(VersionRise rise, HeldTransaction? held)
-    {
-        int version = rise.Context.ApplicationVersion;
-        List<KeyValuePair<int, string>> migrations = Record.Migrations(rise.PreviousVersion, version);
-        bool checksKeys = migrations is not [] && Connection.Column<long>("PRAGMA foreign_keys") is [1];
-        _isReset = false;
-        _ = Connection.Execute(checksKeys ? "PRAGMA foreign_keys = 0; BEGIN IMMEDIATE" : "BEGIN IMMEDIATE");
-        string step = $"Version {version}";
-        try
-        {
-            if (held is not null && version > ApplicationVersion)
-            {
-                throw new InvalidOperationException("This release does not declare it.");
-            }
-
-            foreach ((int number, string sql) in migrations)
-            {
-                step = $"Migration {number}";
-                _ = Runner.Run(SqlScope.Command, rise.Context, Connection, (db, _) => db.Execute(sql));
-                Record.Add(Connection, number);
-                CheckForeignKeys(checksKeys);
-                Runner.ContinueEntry();
-            }
-
-            step = $"OnVersionRaised for version {version}";
-            _ = Runner.Run(SqlScope.Command, rise.Context, rise, (it, _) =>
-            {
-                Raise(it);
-                return 0;
-            });
-            Record.Add(Connection, version);
-            CheckForeignKeys(checksKeys);
-            return null;
-        }
-        catch (Exception error) when (error is DbException or CommandRejectedException or InvalidOperationException)
-        {
-            _ = Runner.TakeRollback();
-            string failure = $"{step} failed and changed nothing: {error.Message.TrimEnd('.')}.";
-            held?.Thrown.Add(rise.Context.Index);
-            return Rules.Secret is not null && !SqlErrors.IsLocal(error)
-                ? failure
-                : throw new InvalidOperationException($"{failure} Deploy a release that corrects it.", error);
-        }
-    }
-
-    private void CheckForeignKeys(bool isEnabled)
-    {
-        const string Orphans = "SELECT * FROM pragma_foreign_key_check LIMIT 1";
-        if (isEnabled && Connection.Query(Orphans, static row => (row[0], row[2])) is [var (child, parent)])
-        {
-            throw new InvalidOperationException($"A row of {child} refers to a missing row of {parent}.");
-        }
     }
 }

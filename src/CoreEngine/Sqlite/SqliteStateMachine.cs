@@ -116,13 +116,13 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         _ = Connection.Execute("PRAGMA synchronous = NORMAL");
         if (!isNew && VerifySchema(Connection))
         {
-            Clear();
+            SqliteFile.Clear(Runner);
             isNew = true;
         }
 
         if (isNew)
         {
-            Create();
+            SqliteFile.Create(Runner, Record, Schema);
         }
 
         Load();
@@ -287,49 +287,6 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         catch (DbException error) when (Runner.TakeDenial() is { } denial)
         {
             throw new InvalidOperationException(denial, error);
-        }
-    }
-
-    private void Clear()
-    {
-        try
-        {
-            _ = Connection.Execute("PRAGMA foreign_keys = 0; BEGIN IMMEDIATE");
-            SqliteSnapshot.DropReplicated(Connection);
-            _ = Connection.Execute("DROP TABLE coreengine_progress; PRAGMA user_version = 0; COMMIT");
-        }
-        finally
-        {
-            Connection.RollBack();
-            _ = Connection.Execute(string.Join(';', Runner.FactorySettings.SkipLast(1)));
-        }
-    }
-
-    private void Create()
-    {
-        try
-        {
-            _ = Connection.Execute(
-                """
-                BEGIN IMMEDIATE;
-                CREATE TABLE coreengine_progress (idx INTEGER PRIMARY KEY, record BLOB NOT NULL);
-                CREATE TABLE coreengine_state (digest INTEGER NOT NULL);
-                INSERT INTO coreengine_state VALUES (0);
-                INSERT INTO coreengine_progress VALUES ($1, x'00');
-                """,
-                Unused);
-            _ = Runner.Run(SqlScope.Schema, default, Connection, (db, _) => db.Execute($"{Schema};"));
-            if (Runner.HasDrawnPublicValue)
-            {
-                SchemaRandomness.RecordDraw(Connection);
-            }
-
-            Record.Create(Connection, Runner.FactorySettings);
-            _ = Connection.Execute("COMMIT");
-        }
-        finally
-        {
-            Connection.RollBack();
         }
     }
 

@@ -9,7 +9,7 @@ namespace CoreEngine.Protocol.Releases;
 /// <summary>What a log entry asks of the <see cref="ReleaseLedger"/>.</summary>
 internal enum ReleaseAction : byte
 {
-    /// <summary>A replica has started. Body: its <see cref="Release"/>.</summary>
+    /// <summary>A replica has started. Body: its <see cref="Release"/>. Value: 1 if it has paused.</summary>
     Announce,
 
     /// <summary>Enters strict mode. Value: 1 if the group already has data.</summary>

@@ -58,11 +58,10 @@ public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation
 
     async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        if (RowState is null || !await RowState.TryRestoreAsync(reader, cancellationToken).ConfigureAwait(false))
-        {
-            (_, RejectionDigest) =
-                await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
-        }
+        async Task RestoreFieldsAsync(PipeReader source) => (_, RejectionDigest) =
+            await _snapshots.ReadAsync(source, StateMigrations, cancellationToken).ConfigureAwait(false);
+        await (RowState?.RestoreAsync(reader, RestoreFieldsAsync, cancellationToken) ?? RestoreFieldsAsync(reader))
+            .ConfigureAwait(false);
     }
 
     /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.MigrateEach"/>

@@ -97,6 +97,7 @@ public sealed partial class ReplicatedModel : IAlarms
         {
             Form = new(_calls.Form.Reads, typeof(TMachine)),
             RestoresCopies = _restoresCopies,
+            Schema = Schema,
         });
         _fields = () => new FieldRow<TMachine>((FieldState<TMachine>)_state.Value, codec);
         FormerState = _undoesAssignments == false ? null : new FormerState<TMachine>(machine, codec)

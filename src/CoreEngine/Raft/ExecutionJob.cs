@@ -25,6 +25,9 @@ internal enum CallPlan : byte
 
     /// <summary>It has not returned in an earlier job.</summary>
     Fail,
+
+    /// <summary>The group is moving to tables.</summary>
+    Refuse,
 }
 
 /// <param name="Proposal">In the queue's layout.</param>
@@ -56,7 +59,7 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
     /// <summary>The entries to append, as proposals.</summary>
     internal ByteBuffer Output { get; private set; } = new();
 
-    /// <summary>Null while the group logs commands, when every plan is to pass.</summary>
+    /// <summary>Null while the group logs commands, when every plan is to pass or to refuse.</summary>
     internal RowExecutor? Executor { get; private set; }
 
     /// <summary>The application version that the rows should have.</summary>
@@ -158,6 +161,8 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
         {
             case CallPlan.Run:
                 return Executor!.Execute(proposal, Output);
+            case CallPlan.Refuse:
+                return call.Refusal;
             case CallPlan.Skip:
                 ResultWriter.Write(Output, proposal, new(ResultKind.Unexecuted, 0), []);
                 break;

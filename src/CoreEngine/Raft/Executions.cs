@@ -200,7 +200,7 @@ internal sealed class Executions(
         return true;
     }
 
-    /// <returns>True also if the group still logs commands, and so needs none.</returns>
+    /// <returns>True also if the group still logs or refuses commands, and so needs none.</returns>
     private bool TryCreateExecutor()
     {
         _forecast.Clear();
@@ -216,13 +216,7 @@ internal sealed class Executions(
             }
         }
 
-        if (_executor is null && rows.HasTables && rows.Laggard is > 0 and var laggard)
-        {
-            _queue.Refuse(long.MaxValue, new(RefusalCode.NotDeployed, laggard));
-            _ = TurnAgain();
-        }
-
-        return _executor is not null || (!rows.HasTables && !_queue.IsEmpty);
+        return _executor is not null || (!_queue.IsEmpty && (rows.HasTables ? rows.Laggard > 0 : rows.Laggard >= 0));
     }
 
     private void Plan(ExecutionJob job)
@@ -232,16 +226,18 @@ internal sealed class Executions(
         (job.Version, job.Failure) = (WantedVersion, _watchdog.Failure);
         ulong stamp = (ulong)(core.Time.NowNs / 1_000_000) << 16;
         _executor?.Advance(group.Suffix.LastIndex + 1, _term, stamp, ((Apply.ITypedMachine)group.Machine).Rules);
-        for (int at = 0; at < job.Calls.Count && _executor is not null; at++)
+        for (int at = 0; at < job.Calls.Count && (_executor is not null || rows.HasTables); at++)
         {
             _ = new ProposalReader(job.Calls[at].Proposal.Span).TryRead(out Proposal call);
             bool isNew = _forecast.IsNew(EntryIdentity.Read(call.Kind, call.Payload));
             job.Calls[at] = job.Calls[at] with
             {
                 Plan = (call.Kind & EntryFlags.Key) == EntryFlags.SessionControl ? CallPlan.Pass
+                    : _executor is null ? CallPlan.Refuse
                     : !isNew ? CallPlan.Skip
                     : _watchdog.HasCondemned(call.Origin) ? CallPlan.Fail
                     : CallPlan.Run,
+                Refusal = _executor is null ? new(RefusalCode.NotDeployed, rows.Laggard ?? 0) : default,
             };
         }
     }

@@ -92,13 +92,14 @@ internal sealed class CommandFaults
         }
 
         string cause = error.Message.TrimEnd('.');
-        if (error is UnreadableCommandException)
+        if (error is UnreadableCommandException unreadable)
         {
             _pause(
                 failed.Index,
                 lastIndex,
-                $"{cause}. Deploy a release that can, or start this replica with {_group.Options.RebuildAdvice}. If "
-                + $"no release can, {SkipAdvice(failed)}");
+                unreadable.HasRemedy ? cause
+                : $"{cause}. Deploy a release that can, or start this replica with {_group.Options.RebuildAdvice}. If "
+                    + $"no release can, {SkipAdvice(failed)}");
             return true;
         }
 

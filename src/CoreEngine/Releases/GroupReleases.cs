@@ -31,6 +31,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     private readonly SkippedEntries _skipped;
     private readonly CommandFaults _faults;
     private readonly SkipWindow _window;
+    private readonly TableMove _move;
     private ReleaseLedger _ledger = new();
 
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
@@ -46,8 +47,8 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         Gate = machine.Attach(
             text => group.Report(LogEvent.CommandFailed, text), _faults.Skips, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
-        _window = new SkipWindow(group, _applier, skipped, _outbox);
-        _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose, AcceptsSecret);
+        (_window, _move) = (new(group, _applier, skipped, _outbox), new(runtime, machine, _outbox));
+        _negotiation = new(group, machine, Gate, _outbox, _move, MayAnyonePropose, AcceptsSecret);
         var outcomes = new RecentOutcomes(machine, replay.Outcomes);
         _comparison = new(group, _outbox, _applier.Store is null && replay.Path is not null ? replay : null);
         _results = new ResultCheck(runtime, outcomes, replay, _outbox, _negotiation, _comparison, Pause);
@@ -112,7 +113,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     /// <summary>Replicas pause at a command that they cannot read, so none may reach the log.</summary>
     public ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, scoped in EntryIdentity identity, out Refusal refusal)
     {
-        refusal = _group.Pause?.Refusal ?? default;
+        refusal = _group.Pause?.Refusal ?? (identity.Kind == EntryFlags.SessionControl ? default : _move.Refusal);
         if (refusal.Code != RefusalCode.None || identity.Kind == EntryFlags.SessionControl)
         {
             return command;
@@ -252,6 +253,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         }
 
         _runtime.Driver.RequestLevel(FeatureLevels.Secrets);
+        _negotiation.AnnounceIfMoving();
         _rebuilds.Step(_ledger);
         if (_group.Pause is { } pause)
         {
@@ -370,7 +372,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _comparison.TrackCopy(_ledger);
         switch (entry.Action)
         {
-            case ReleaseAction.Announce:
+            case ReleaseAction.Announce when entry.Value == 0:
                 _rebuilds.Close(entry.Replica);
                 break;
             case ReleaseAction.Activate when _ledger.IsUnverified:

@@ -17,7 +17,7 @@ namespace CoreEngine.Releases;
 /// <summary>Announces this replica's release, proposes strict mode, the secret and higher versions once every member
 /// is ready for them, and opens the gate for typed calls.</summary>
 internal sealed class ReleaseNegotiation(
-    GroupContext group, IReleasedMachine machine, CommandGate gate, ReleaseOutbox outbox,
+    GroupContext group, IReleasedMachine machine, CommandGate gate, ReleaseOutbox outbox, TableMove move,
     Func<ReleaseEntry, bool> mayPropose, Func<bool> acceptsSecret)
 {
     private readonly ShardContext _shard = group.Shard;
@@ -96,6 +96,7 @@ internal sealed class ReleaseNegotiation(
         gate.SetWriter(WriterOf(ledger));
         gate.HasJsonContext = ledger.Members is [] ? gate.HasJsonContext : HasJsonContext(ledger);
         _isChanged = true;
+        move.LedgerChanged();
         if (ledger.Secret is not null && !group.Options.Protocol.HasFeatureLevels)
         {
             _shard.Log.RequireFeature(LogFormat.GroupSecrets);
@@ -109,6 +110,17 @@ internal sealed class ReleaseNegotiation(
     /// <summary>A new announcement tells the other members that the rebuild is over.</summary>
     internal void Rebuilt(ulong index) => _announceAfter = index;
 
+    /// <summary>A paused replica announces nothing, unless its tables are why it has paused.</summary>
+    internal void AnnounceIfMoving()
+    {
+        if (group.Pause is { } pause && move.TryHeal(pause) && !IsAnnounced
+            && outbox.IsDue(ReleaseAction.Announce, ulong.MaxValue))
+        {
+            DescribeRows();
+            outbox.Propose(new(ReleaseAction.Announce, _shard.Replica, Value: 1) { Release = _own });
+        }
+    }
+
     /// <param name="hasData">Whether the group has had a command.</param>
     internal void Step(ReleaseLedger ledger, bool hasData)
     {
@@ -117,6 +129,7 @@ internal sealed class ReleaseNegotiation(
             ReadMembers(ledger);
         }
 
+        move.Step(IsAnnounced, hasData);
         if (!IsAnnounced)
         {
             Announce(ledger, _announceAfter);
@@ -174,6 +187,14 @@ internal sealed class ReleaseNegotiation(
             : release.WithSecrets();
     }
 
+    private void DescribeRows()
+    {
+        if (_rows is not null && _own.Rows is [] && group.Configuration.Level >= FeatureLevels.Secrets)
+        {
+            (_own, IsAnnounced) = (_own with { Rows = _rows.Schema.Own.ToBytes() }, false);
+        }
+    }
+
     /// <summary>Proposers fit their commands to every announced shape, so any current one describes them.</summary>
     /// <remarks>A removed replica's announcement is not the latest, and a faulty signer's is not the most common.
     /// </remarks>
@@ -208,11 +229,7 @@ internal sealed class ReleaseNegotiation(
     private void ReadMembers(ReleaseLedger ledger)
     {
         (_configuration, _isChanged) = (group.Configuration, false);
-        if (_rows is not null && _own.Rows is [] && _configuration.Level >= FeatureLevels.Secrets)
-        {
-            (_own, IsAnnounced) = (_own with { Rows = _rows.Schema.Own.ToBytes() }, false);
-        }
-
+        DescribeRows();
         Members =
         [
             .. from member in _configuration.Members.ToArray()
@@ -228,16 +245,11 @@ internal sealed class ReleaseNegotiation(
         _lacksSecret = ledger.Secret is null && (group.Options.Protocol.HasFeatureLevels
             ? _configuration.Level >= FeatureLevels.Secrets
             : ledger.SupportsSecrets(Members));
-        _rows?.Laggard = FindLaggard(ledger);
+        move.ReadMembers(ledger, Members, _own.Build);
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]));
     }
-
-    /// <inheritdoc cref="RowMachine.Laggard"/>
-    private uint? FindLaggard(ReleaseLedger ledger) =>
-        ledger.Secret is null || !Members.All(it => ledger.Find(it) is not null) ? null
-        : Members.FirstOrDefault(it => ledger.Find(it)!.Release is { Rows: [] } other && other.Build != _own.Build);
 
     /// <summary>A member may have stopped since the last attempt, to be rolled back, so each announces itself again.
     /// </summary>
@@ -281,11 +293,15 @@ internal sealed class ReleaseNegotiation(
         return isPending;
     }
 
+    /// <summary>Only a transaction may raise the version of tables.</summary>
+    private bool MayRise(ReleaseLedger ledger) =>
+        _commonVersion > ledger.Version && _rows is not { HasTables: true, HasBegun: false };
+
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>
     private bool IsAdvancing(ReleaseLedger ledger, bool hasData) =>
         ledger.IsStrict
             ? !IsAnnounced || NeedsSecret
-                || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData) && Rises.MayTry)
+                || (MayRise(ledger) && (_areOthersRunning || !hasData) && Rises.MayTry)
         : group.Options.Protocol.HasFeatureLevels ? group.Configuration.Level >= FeatureLevels.Releases
         : _commonVersion >= 0;
 
@@ -331,7 +347,7 @@ internal sealed class ReleaseNegotiation(
     /// <returns>True if a higher version waits for the members to show that they are running.</returns>
     private bool ConfirmVersion(ReleaseLedger ledger)
     {
-        bool isWaiting = _commonVersion > ledger.Version;
+        bool isWaiting = MayRise(ledger);
         if (isWaiting && ledger.Find(_shard.Replica)!.Index <= _confirmAfter)
         {
             Announce(ledger, _confirmAfter);

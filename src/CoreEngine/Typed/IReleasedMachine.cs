@@ -76,4 +76,8 @@ internal static class SkipToken
 /// <summary>This release cannot take a command as its proposer did, so the replica pauses.</summary>
 [SuppressMessage("Design", "CA1032", Justification = "only the engine creates it")]
 [SuppressMessage("Design", "CA1064", Justification = "only the engine catches it")]
-internal sealed class UnreadableCommandException(string message, Exception? cause = null) : Exception(message, cause);
+internal sealed class UnreadableCommandException(string message, Exception? cause = null) : Exception(message, cause)
+{
+    /// <summary>The message says what to do, and skipping the command is not among that.</summary>
+    internal bool HasRemedy { get; init; }
+}

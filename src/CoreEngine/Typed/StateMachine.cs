@@ -60,11 +60,10 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
 
     async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        if (RowState is null || !await RowState.TryRestoreAsync(reader, cancellationToken).ConfigureAwait(false))
-        {
-            (State, RejectionDigest) =
-                await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
-        }
+        async Task RestoreStateAsync(PipeReader source) => (State, RejectionDigest) =
+            await _snapshots.ReadAsync(source, StateMigrations, cancellationToken).ConfigureAwait(false);
+        await (RowState?.RestoreAsync(reader, RestoreStateAsync, cancellationToken) ?? RestoreStateAsync(reader))
+            .ConfigureAwait(false);
     }
 
     /// <summary>Makes an entry of <see cref="StateMigrations"/> that converts each item of a list or set, or each value

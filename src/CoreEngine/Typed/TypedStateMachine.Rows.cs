@@ -66,15 +66,13 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
 
         if (head.Kind == ResultKind.None && rows.Position == 0)
         {
-            if (rows.Effects?.Owns(entry.Command) == true || rows.TryChangeInstance(Rules.Version))
+            if (rows.HasImported || rows.Effects?.Owns(entry.Command) != true)
             {
-                return false;
+                Current = rows.HasTables ? ContextOf(entry.Index, entry.Term, entry.Stamp) : null;
+                rows.RunFormerEntry(entry.Index);
             }
 
-            Current = ContextOf(entry.Index, entry.Term, entry.Stamp);
-            throw new UnreadableCommandException(
-                $"the command at index {entry.Index} is from a release without tables, and could have another effect "
-                + "on them. Let that release take a snapshot on every replica first");
+            return false;
         }
 
         _cursor.CommandBytes += body.Length;

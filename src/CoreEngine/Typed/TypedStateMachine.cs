@@ -131,7 +131,7 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IReleasedMac
 
     void IReleasedMachine.Raise(in VersionRise rise)
     {
-        if (RowState?.TryChangeInstance(rise.PreviousVersion) != false)
+        if (RowState?.TryRaiseInstance(rise) != false)
         {
             Raise(rise);
         }

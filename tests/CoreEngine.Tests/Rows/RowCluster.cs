@@ -24,8 +24,9 @@ internal sealed class RowCluster(InMemoryCluster engines, Dictionary<uint, Group
 
     internal Task<uint> LeaderAsync() => groups.Values.First().WaitForLeaderAsync();
 
-    internal async Task<Group> RestartAsync(uint replica, IStateMachine machine) => groups[replica] =
-        await (await engines.RestartAsync(replica)).OpenGroupAsync("rows", machine, GroupOptions.Raft());
+    internal async Task<Group> RestartAsync(uint replica, IStateMachine machine, GroupOptions? options = null) =>
+        groups[replica] = await (await engines.RestartAsync(replica))
+            .OpenGroupAsync("rows", machine, options ?? GroupOptions.Raft());
 
     internal void AssertHealthy() => Assert.All(groups.Values, static group =>
     {

@@ -66,6 +66,9 @@ internal sealed class FieldState<TMachine> : IStateJson
 
     internal bool RestoresCopies { get; init; }
 
+    /// <summary>Takes the collections of a restored snapshot, if the class has tables.</summary>
+    internal Rows.RowSchema? Schema { get; init; }
+
     public FieldSummary HashFields() => _prints.Hash();
 
     public object? Freeze(object? state) =>
@@ -102,20 +105,26 @@ internal sealed class FieldState<TMachine> : IStateJson
                 + "a copy. If no command depends on the sharing, set RestoresCopies in the [Replicated] attribute.");
         }
 
-        TMachine restored = Read(json, shape, migrations);
+        TMachine restored = Read(json, shape, migrations, Schema is { Tables: not [] } ? Schema : null);
         _codec.Fields.ForEach(field => field.Move(restored, _machine));
         _prints.Restored();
         return _machine;
     }
 
     /// <returns>An object of the class that has only its stored fields.</returns>
-    internal TMachine Read(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations)
+    internal TMachine Read(
+        ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, Rows.RowSchema? tables = null)
     {
         try
         {
             ReadOnlySpan<byte> stored = json;
             json = Form.ToJson(stored);
-            if (migrations is not [] || !shape.AsSpan().SequenceEqual(_exactBytes))
+            if (tables is not null)
+            {
+                json = new Rows.StateImport(tables, _stored, _initial)
+                    .Run(json, shape, migrations, Form.Reads is not null, !json.SequenceEqual(stored));
+            }
+            else if (migrations is not [] || !shape.AsSpan().SequenceEqual(_exactBytes))
             {
                 json = StateJson.Adapt(
                     json, shape, _stored, _initial, migrations, Form.Reads is not null, !json.SequenceEqual(stored));

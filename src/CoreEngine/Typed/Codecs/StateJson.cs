@@ -28,7 +28,7 @@ internal static class StateJson
         + (error.Path is null ? WholeState : "")
         + "Run the release that wrote it, or add a migration to StateMigrations.", error);
 
-    private static ReadOnlySpan<byte> Migrate(ReadOnlySpan<byte> json, Func<JsonNode?, JsonNode?>[] migrations)
+    internal static ReadOnlySpan<byte> Migrate(ReadOnlySpan<byte> json, Func<JsonNode?, JsonNode?>[] migrations)
     {
         while (migrations is not [])
         {
@@ -78,11 +78,9 @@ internal static class StateJson
                 + "attribute to a method that returns Serializers.CopyReferences for such JSON.");
         }
 
-        if (!isRewritten && KindCheck.InState(original, json, stored, own) is { } loss)
+        if (!isRewritten)
         {
-            throw new InvalidDataException(
-                $"The snapshot cannot be read, because {loss}. Keep the old type, or add a migration to "
-                + "StateMigrations that rewrites the member or moves it to another name.");
+            RequireSameKinds(original, json, stored, own);
         }
 
         var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
@@ -94,6 +92,16 @@ internal static class StateJson
         }
 
         return adapted.WrittenSpan;
+    }
+
+    internal static void RequireSameKinds(ReadOnlySpan<byte> json, ReadOnlySpan<byte> migrated, Shape stored, Shape own)
+    {
+        if (KindCheck.InState(json, migrated, stored, own) is { } loss)
+        {
+            throw new InvalidDataException(
+                $"The snapshot cannot be read, because {loss}. Keep the old type, or add a migration to "
+                + "StateMigrations that rewrites the member or moves it to another name.");
+        }
     }
 
     /// <summary>Without a stored structure, JSON that lacks a class's only field, a dictionary, is taken for that

@@ -30,6 +30,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     /// <summary>The application version of the instance's state, if the group's has risen without it.</summary>
     private int? _formerVersion;
+    private FormerSnapshot? _imported;
     private RowTransaction? _idleQuery;
     private volatile int _version = -1;
 
@@ -59,6 +60,15 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <summary>Shard's thread: a member that cannot apply transactions yet, or 0. Null until that is known.</summary>
     internal uint? Laggard { get; set; }
 
+    /// <summary>Its state is a <see cref="FormerSnapshot"/>, which only the first transaction may change.</summary>
+    internal bool HasImported => _imported is not null;
+
+    /// <summary>It cannot have the state, because it has tables and the log has a command for every replica.</summary>
+    internal bool HasMetCommand { get; private set; }
+
+    /// <summary>A restart would begin with the snapshot or the commands of a deterministic class.</summary>
+    internal bool HasFormerState { get; set; }
+
     private bool HasLargeFields { get; set; }
 
     private ApplyRules Rules => ((ITypedMachine)host).Rules;
@@ -75,13 +85,38 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <exception cref="Codecs.UnserializableException">The instance's state cannot be stored.</exception>
     internal RowVersion Capture() => _captured ??= Position > 0 ? _rows.Fork() : CaptureInstance();
 
-    /// <summary>The group's version rises, or a command is about to run on the instance.</summary>
+    /// <summary>The group's version rises.</summary>
     /// <returns>False if the instance must be left alone, because the leader runs such code.</returns>
-    internal bool TryChangeInstance(int version)
+    /// <inheritdoc cref="RunFormerEntry" path="/exception"/>
+    internal bool TryRaiseInstance(in VersionRise rise)
     {
+        if (HasImported)
+        {
+            RunFormerEntry(rise.Context.Index);
+        }
+
         _captured = null;
-        _formerVersion ??= HasTables ? version : null;
+        _formerVersion ??= HasTables ? rise.PreviousVersion : null;
         return Position == 0 && !HasTables;
+    }
+
+    /// <summary>An entry that every replica runs is about to change the instance.</summary>
+    /// <exception cref="UnreadableCommandException">The class has tables, whose order and rollbacks differ.</exception>
+    internal void RunFormerEntry(ulong index)
+    {
+        (_captured, HasMetCommand, HasFormerState) = (null, HasTables, true);
+        if (HasTables)
+        {
+            throw new UnreadableCommandException(
+                $"the entry at index {index} is from a release without tables, and could have another effect on them. "
+                + "Nothing is lost: this replica continues once a peer has sent it a snapshot. That needs CoreEngine "
+                + "0.7.0 on every member, and one member that serves. If that is not so, deploy the class with its "
+                + "collections and [Replicated(Deterministic = true)] again. Then deploy the tables to one replica at "
+                + "a time. A sole replica must take a snapshot after its last command instead")
+            {
+                HasRemedy = true,
+            };
+        }
     }
 
     /// <returns>The reply, valid until the next entry.</returns>
@@ -123,6 +158,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         {
             schema.Fields.Load(_loaded = schema.FieldsOf(_rows), host);
             HasLargeFields = _rows.Tree(RowVersion.FieldTree).Find([]).Value.Length > InlineFieldBytesMax;
+            (_imported, schema.Imported, Former) = (null, null, null);
             _version = _rows.Catalog.Version;
         }
     }
@@ -151,10 +187,28 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     /// <returns>Null while the state is that of a class without tables, in the format of a deterministic one.</returns>
     internal IComparableState? CaptureSnapshot() =>
-        Position > 0 || HasTables ? new RowSnapshot(Capture(), [.. _parts]) { Backlog = Effects?.Capture() } : null;
+        Position == 0 && (HasImported || !HasTables)
+            ? _imported
+            : new RowSnapshot(Capture(), [.. _parts]) { Backlog = Effects?.Capture() };
+
+    /// <param name="restoreFormer">Reads the snapshot of a deterministic class into the instance.</param>
+    internal async Task RestoreAsync(
+        PipeReader reader, Func<PipeReader, Task> restoreFormer, CancellationToken cancellationToken)
+    {
+        (_imported, schema.Imported, HasMetCommand) = (null, null, false);
+        HasFormerState = !await TryRestoreAsync(reader, cancellationToken).ConfigureAwait(false);
+        if (HasFormerState)
+        {
+            _imported = HasTables
+                ? await FormerSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false)
+                : null;
+            await restoreFormer(_imported is null ? reader : PipeReader.Create(new(_imported.Bytes)))
+                .ConfigureAwait(false);
+        }
+    }
 
     /// <returns>False, and nothing is read, if the snapshot is that of a deterministic class.</returns>
-    internal async Task<bool> TryRestoreAsync(PipeReader reader, CancellationToken cancellationToken)
+    private async Task<bool> TryRestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
         RowSnapshot? snapshot = await RowSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
         RowVersion? rows = snapshot?.Rows;
@@ -187,7 +241,8 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
             return Former;
         }
 
-        (RowVersion rows, ByteBuffer changes, ArrayBufferWriter<byte> json) = (schema.Initial.Fork(), new(), new());
+        RowVersion rows = (schema.Imported ?? schema.Initial).Fork();
+        (ByteBuffer changes, ArrayBufferWriter<byte> json) = (new(), new());
         _ = schema.Fields.Write(host, json, new(ReferenceEqualityComparer.Instance));
         RowCatalog catalog = schema.Own with { Version = _formerVersion ?? Rules.Version };
         rows.PutOnly(RowVersion.CatalogTree, catalog.ToBytes(), changes);

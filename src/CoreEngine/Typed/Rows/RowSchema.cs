@@ -34,6 +34,9 @@ internal sealed class RowSchema
     /// <summary>Takes the name of an alarm of the class that has run, and whether it has changed the rows.</summary>
     internal Action<string, bool, RowVersion>? AlarmExecuted { get; set; }
 
+    /// <summary>The tables that a deterministic class's snapshot gave, until the first transaction.</summary>
+    internal RowVersion? Imported { get; set; }
+
     /// <summary>Call it after the class's constructor. Repeating the call changes nothing.</summary>
     /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
     internal void Seal(IFieldRow fields, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations)

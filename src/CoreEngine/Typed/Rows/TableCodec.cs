@@ -26,6 +26,8 @@ internal abstract class TableCodec(RowSchema schema, string name, bool ignoresCa
     internal abstract StoredTable Describe(int migrations);
 
     internal abstract TableWork CreateWork(RowTransaction transaction);
+
+    internal abstract TableImport CreateImport();
 }
 
 internal sealed class TableCodec<TKey, TRow>(
@@ -48,6 +50,8 @@ internal sealed class TableCodec<TKey, TRow>(
         new(Name, _keyFormat.ToJsonString(), IgnoresCase, [new(migrations, Shape.ToBytes())]);
 
     internal override TableWork CreateWork(RowTransaction transaction) => new TableWork<TKey, TRow>(this, transaction);
+
+    internal override TableImport CreateImport() => new TableImport<TKey, TRow>(this, keys, rows);
 
     internal void WriteKey(KeyWriter writer, TKey key)
     {

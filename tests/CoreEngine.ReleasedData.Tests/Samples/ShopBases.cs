@@ -56,7 +56,8 @@ internal sealed partial class Till : ReplicatedOutbox
     public long Propose([StoredAs("")] ShopCommand command) => Run(MemoryShop.AsRead(command, RulesLevel));
 }
 
-[Replicated(Deterministic = true, KeepsJsonFormat = true)]
+/// <summary>It has no collections, so its group becomes transactional.</summary>
+[Replicated(KeepsJsonFormat = true)]
 internal sealed partial class Points([NotStored] int version)
 {
     protected override int ApplicationVersion => version;

@@ -2,12 +2,14 @@
 // Method: the raffle of that release opens with tables, from its backup and from a directory with commands after its
 // snapshot. The rows must be those that the release printed.
 using System;
+using System.Collections.Generic;
 using System.Formats.Tar;
 using System.IO;
 using System.IO.Compression;
 using System.Linq;
 using System.Net;
 using System.Threading.Tasks;
+using CoreEngine.Recipes.Outbox;
 using CoreEngine.ReleasedData.Tests.Samples;
 using Xunit;
 
@@ -38,13 +40,25 @@ public sealed partial class TableMoveTests : IDisposable
     [Fact]
     public async Task A_backup_opens_with_tables()
     {
-        Directory.Delete(Options.Directory, recursive: true);
-        await using (FileStream backup = File.OpenRead(Path.Combine(_root, "backup")))
-        {
-            _ = await Engine.RestoreAsync(backup, Options);
-        }
-
+        await RestoreAsync();
         await AssertWholeAsync();
+    }
+
+    [Fact]
+    public async Task An_outbox_keeps_its_effects_beside_the_tables()
+    {
+        await RestoreAsync();
+        for (int start = 1; start <= 2; start++)
+        {
+            await using Engine engine = await Engine.OpenAsync(Options);
+            IGroup<TabledMailer> mailer =
+                (await engine.OpenGroupAsync("mailer", new TabledMailer(), new() { Group = 3 })).As<TabledMailer>();
+            await SampleCluster.ReadyAsync(mailer.Group);
+            Assert.Equal((start, "0/45 0/1440 1/45 1/1440"), (await mailer.CountAsync()).Reply);
+            List<string> delivered = await ClassSample.DeliverAsync(engine, mailer.Group);
+            Assert.Equal("count", delivered[^1]);
+            Assert.Equal(start == 1 ? 4 : 1, delivered.Count);
+        }
     }
 
     [Fact]
@@ -68,6 +82,13 @@ public sealed partial class TableMoveTests : IDisposable
         await AssertWholeAsync();
     }
 
+    private async Task RestoreAsync()
+    {
+        Directory.Delete(Options.Directory, recursive: true);
+        await using FileStream backup = File.OpenRead(Path.Combine(_root, "backup"));
+        _ = await Engine.RestoreAsync(backup, Options);
+    }
+
     private async Task AssertWholeAsync()
     {
         string[] released = [.. (await File.ReadAllLinesAsync($"{Archive}.txt")).Skip(1).Take(6)];
@@ -80,6 +101,20 @@ public sealed partial class TableMoveTests : IDisposable
             Assert.Equal(1.50m * start, (await raffle.CountAsync()).Reply);
             Assert.Equal(released, (await raffle.DescribeAsync()).Value);
             Assert.Equal(6, (await raffle.RemindersAsync()).Value);
+        }
+    }
+
+    [Replicated]
+    internal sealed partial class TabledMailer : ReplicatedOutbox
+    {
+        private readonly Table<long, (string Name, DateTimeOffset Due)> _reminders = [];
+        private int _count;
+
+        [Command]
+        public (int Count, string Reminders) Count()
+        {
+            Emit("mail", "count");
+            return (++_count, string.Join(' ', _reminders.Values.Select(static it => it.Name)));
         }
     }
 

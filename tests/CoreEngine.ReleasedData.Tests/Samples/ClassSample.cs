@@ -51,7 +51,7 @@ internal sealed class ClassSample : ISample
             await UntilPendingAsync(raffle, ledger, mailer, 2 * (half + 1));
             if (half == 0)
             {
-                _ = await DeliverAsync(replica, mailer);
+                _ = await DeliverAsync(replica.Engine, mailer.Group);
                 Expect(CommandStatus.Applied, (await mailer.InviteAsync("pending in the snapshot")).Status);
                 await Task.WhenAll(replica.Engine.Groups.Select(SnapshotAsync));
             }
@@ -78,7 +78,8 @@ internal sealed class ClassSample : ISample
             Console.WriteLine($"retry: {(await mailer.InviteAsync($"ann {half}", Key(half))).Reply}");
         }
 
-        (await DeliverAsync(replica, mailer)).ForEach(static effect => Console.WriteLine($"delivered {effect}"));
+        (await DeliverAsync(replica.Engine, mailer.Group))
+            .ForEach(static effect => Console.WriteLine($"delivered {effect}"));
         Console.WriteLine($"counts: {(await raffle.CountAsync()).Reply} {(await ledger.CountAsync()).Reply} "
             + $"{(await mailer.CountAsync()).Reply}");
         if (restarts == 0)
@@ -107,10 +108,10 @@ internal sealed class ClassSample : ISample
         (await raffle.PendingAsync()).Value == alarms && (await ledger.PendingAsync()).Value == alarms
         && (await mailer.PendingAsync()).Value == alarms);
 
-    private static async Task<List<string>> DeliverAsync(Replica replica, IGroup<Mailer> mailer)
+    internal static async Task<List<string>> DeliverAsync(Engine engine, Group mailer)
     {
         var sink = new Sink();
-        await using (var dispatcher = new OutboxDispatcher(replica.Engine, mailer.Group, sink))
+        await using (var dispatcher = new OutboxDispatcher(engine, mailer, sink))
         {
             await UntilAsync(async () => (await dispatcher.GetStatusAsync()).Value is { PendingEffects: 0 });
         }

@@ -5,7 +5,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Generated;
-using CoreEngine.IO;
 using CoreEngine.Typed.Rows;
 using Xunit;
 

@@ -9,7 +9,7 @@ internal static class ReleaseRefusalText
             "a release on every member that reads the whole command",
             "when the deployment will finish",
             "equal state on all replicas",
-            "the command uses a member, kind or table that the release on replica {0} lacks; "
+            "the command uses or stores a member, kind or table that the release on replica {0} lacks; "
             + "retry when every member runs a release that has it"),
         RefusalCode.ReplicaPaused => new(
             "a state that includes entry {0}",

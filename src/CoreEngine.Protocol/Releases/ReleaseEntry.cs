@@ -142,6 +142,9 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
     /// <see cref="FeatureLevels.Secrets"/>, where a member might ignore the announcement.</summary>
     internal byte[] Rows { get; init; } = [];
 
+    /// <summary>In place of <see cref="Rows"/>: the replica cannot apply the log, and limits no write.</summary>
+    internal static ReadOnlySpan<byte> Paused => [0];
+
     internal bool IsTagged => Build >> 32 == EngineTag;
 
     /// <summary>HotStuff: the replica supports what <see cref="FeatureLevels.Secrets"/> adds.</summary>

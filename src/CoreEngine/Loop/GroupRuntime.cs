@@ -303,6 +303,8 @@ internal sealed class GroupRuntime : IGroupControl
         PublishEvents();
     }
 
+    internal bool IsLinked(uint replica) => _loop.Peers.IsLinked(replica);
+
     private void ReportRole(in CoreStatus status)
     {
         string cause = Driver.ExplainRole(_lastStatus) is { } reason ? $"; {reason}" : "";
@@ -315,7 +317,7 @@ internal sealed class GroupRuntime : IGroupControl
         return new PeerStatus
         {
             Replica = replica,
-            IsConnected = _loop.Peers.IsLinked(replica),
+            IsConnected = IsLinked(replica),
             SinceLastContact = contactNs == 0 ? null : TimeSpan.FromTicks((_loop.Shard.Now - contactNs) / 100),
             MatchIndex = match,
             Lag = match > Suffix.LastIndex ? 0 : Suffix.LastIndex - match,

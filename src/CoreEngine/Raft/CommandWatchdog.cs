@@ -124,6 +124,10 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
         {
             PreparationFailed(error);
         }
+        else if (job.Obstacle.Code != Model.RefusalCode.None)
+        {
+            _prepareAtNs = shard.Now + LimitNs;
+        }
         else if (_preparationFailures > 0 && MayPrepare && job.Executor is not null)
         {
             _preparationFailures = 0;

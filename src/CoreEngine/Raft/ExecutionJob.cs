@@ -9,6 +9,7 @@ using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed;
 using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Raft;
@@ -79,6 +80,9 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
     /// <summary>What OnVersionRaised threw. The calls have then run under the former version.</summary>
     internal Exception? RaiseError { get; private set; }
 
+    /// <summary>Why the transaction that must precede the calls could not be written, or default.</summary>
+    internal Refusal Obstacle { get; private set; }
+
     internal void Reset(RowExecutor? executor)
     {
         Calls.Clear();
@@ -142,17 +146,23 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
     private void Run()
     {
         long endMs = Ambient.TickCount + SliceMs;
-        Executor?.Prepare(Output);
-        RaiseError = Executor?.Version < Version ? Executor.Raise(Version, Output) : null;
+        Obstacle = Executor?.Prepare(Output) ?? default;
+        RaiseError = !(Executor?.Version < Version) ? null
+            : Obstacle.Code == RefusalCode.None ? Executor.Raise(Version, Output)
+            : new CommandRefusedException(Obstacle, $"Replica {Obstacle.First} cannot read this release's state.");
         _ran = 0;
-        for (int at = 0; at < Calls.Count && !_isAbandoned && (at == 0 || HasRoom(endMs)); _ran = ++at)
+        for (int at = 0; at < Calls.Count && !_isAbandoned && (at == 0 || MayFollow(at - 1, endMs)); _ran = ++at)
         {
             PlannedCall call = Calls[at];
-            Calls[at] = call with { Refusal = Write(call), OutputEnd = Output.Length };
+            Refusal refusal = Obstacle.Code == RefusalCode.None || call.Plan == CallPlan.Pass ? Write(call) : Obstacle;
+            Calls[at] = call with { Refusal = refusal, OutputEnd = Output.Length };
         }
     }
 
-    private bool HasRoom(long endMs) => Output.Length < OutputBytes && Ambient.TickCount < endMs;
+    /// <summary>A call that does not fit a member may go to the next leader, and must not be overtaken.</summary>
+    private bool MayFollow(int call, long endMs) => Obstacle.Code != RefusalCode.None
+        || (Calls[call].Refusal.Code != RefusalCode.NotDeployed && Output.Length < OutputBytes
+            && Ambient.TickCount < endMs);
 
     private Refusal Write(in PlannedCall call)
     {

@@ -49,6 +49,8 @@ internal sealed class Executions(
     private ulong _lastPosition;
     private long _activeNs;
 
+    internal RowDeployment Deployment { get; } = new(shard, group, rows);
+
     internal long Deadline => long.Min(
         _watchdog.Deadline,
         _hasJob ? long.MaxValue : long.Min(_queue.Deadline, _executor is null ? long.MaxValue : _activeNs + IdleNs));
@@ -162,7 +164,7 @@ internal sealed class Executions(
         _watchdog.Forget();
     }
 
-    private int WantedVersion => _watchdog.MayPrepare ? GroupReleases.Of(group)!.ActiveVersion : 0;
+    private int WantedVersion => _watchdog.MayPrepare ? rows.WantedVersion : 0;
 
     private bool HasWork() => !_queue.IsEmpty || (_watchdog.MayPrepare
         && (rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion : rows.Laggard == 0));
@@ -171,7 +173,8 @@ internal sealed class Executions(
         && group.Fault is null;
 
     /// <summary>A paused leader hands over, so its calls should wait for the next one.</summary>
-    private Refusal Obstacle() => group.Context.Pause is not null && core.Status.Role == Role.Leader
+    private Refusal Obstacle() =>
+        (group.Context.Pause is not null || Deployment.IsHandingOver) && core.Status.Role == Role.Leader
         ? new(RefusalCode.TransferInProgress)
         : core.Propose(new([]), group.Outputs) is { Refusal.Code: not RefusalCode.None } held ? held.Refusal
         : shard.IsLogFull ? new(RefusalCode.LogFull)
@@ -224,6 +227,7 @@ internal sealed class Executions(
         job.Reset(_executor);
         _queue.Peek(job.Calls, JobCallsMax);
         (job.Version, job.Failure) = (WantedVersion, _watchdog.Failure);
+        _executor?.SetMembers(Deployment.FindReaders(), Deployment.Declared);
         ulong stamp = (ulong)(core.Time.NowNs / 1_000_000) << 16;
         _executor?.Advance(group.Suffix.LastIndex + 1, _term, stamp, ((Apply.ITypedMachine)group.Machine).Rules);
         for (int at = 0; at < job.Calls.Count && (_executor is not null || rows.HasTables); at++)
@@ -258,7 +262,7 @@ internal sealed class Executions(
         {
             PlannedCall call = job.Calls[_done.Calls++];
             Record(call, call.Refusal.Code == RefusalCode.None ? _lastIndex : 0);
-            _queue.Remove(call.Proposal.Length, call.Refusal);
+            _queue.Remove(call.Proposal.Length, Deployment.Resolve(call.Refusal));
         }
 
         _hasJob = output.Left > 0;

@@ -51,7 +51,7 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
         uint successor = Watch();
         bool isBusy = _change is { IsCompleted: false } || state.Transfer.IsOpen || state.Configuration.IsJoint
             || state.CommitIndex < state.ConfigEpoch;
-        if (isBusy || TryDemote() || TryDeclare() || successor == 0 || !mayHandOver)
+        if (isBusy || TryDemote() || TryDeclare() || !mayHandOver || !MayMakeWayFor(successor))
         {
             return false;
         }
@@ -59,6 +59,9 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
         HandOver(successor);
         return true;
     }
+
+    private bool MayMakeWayFor(uint successor) =>
+        successor != 0 && RaftDriver.Of(group).Executions?.Deployment.MayMakeWayFor(successor) != false;
 
     private void ReportProblem()
     {

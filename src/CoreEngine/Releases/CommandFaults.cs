@@ -3,6 +3,7 @@ using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Releases;
 
@@ -98,8 +99,10 @@ internal sealed class CommandFaults
                 failed.Index,
                 lastIndex,
                 unreadable.HasRemedy ? cause
-                : $"{cause}. Deploy a release that can, or start this replica with {_group.Options.RebuildAdvice}. If "
-                    + $"no release can, {SkipAdvice(failed)}");
+                : $"{cause}. Deploy a release that can, or start this replica with {_group.Options.RebuildAdvice}"
+                    + (_machine.Rows is RowMachine { IsUnreadable: true }
+                        ? " if the rows have changed since"
+                        : $". If no release can, {SkipAdvice(failed)}"));
             return true;
         }
 

@@ -86,7 +86,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     internal int DeclaredVersion => _version;
 
     /// <summary>Any thread.</summary>
-    internal int ActiveVersion => _ledger.Version;
+    internal int ActiveVersion => _negotiation.VersionOfState(_ledger.Version);
 
     /// <summary>Any thread.</summary>
     internal bool IsServing => _negotiation.IsCaughtUp && _group.Pause is null;
@@ -231,9 +231,9 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         ulong copiedAt = _group.Options.Protocol.CertifiesSnapshots ? 0 : _group.CopiedAt;
         _comparison.Restored(ledger, copiedAt, _applier.Store?.HasSkippedSnapshot == true);
         Publish();
-        if (ledger.Version > _version)
+        if (ActiveVersion > _version)
         {
-            Pause(ledger.RaisedAt, index + 1, Rises.Unsupported(ledger.Version, ledger.RaisedAt));
+            Pause(ledger.RaisedAt, index + 1, Rises.Unsupported(ActiveVersion, ledger.RaisedAt));
         }
         else if (error is not null)
         {
@@ -258,6 +258,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         if (_group.Pause is { } pause)
         {
             Gate.Refuse(pause.Refusal, isFinal: false);
+            _negotiation.Withdraw(_ledger);
             return _outbox.HasProposed;
         }
 
@@ -274,6 +275,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
             _negotiation.EqualizeSnapshots(agreement, _ledger);
         }
 
+        _snapshotAfter = ulong.Max(_snapshotAfter, _negotiation.TakeRise());
         if (_snapshotAfter != 0 && Gate.IsOpen && _group.Frontiers.Applied >= _snapshotAfter)
         {
             _rebuilds.EnsureSnapshot(_snapshotAfter);
@@ -403,7 +405,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         {
             _ledger.SkipRaise(context.Index);
         }
-        else if (entry.Value > _version && !_results.VotesOnRises)
+        else if (_negotiation.VersionOfState(entry.Value) > _version && !_results.VotesOnRises)
         {
             Pause(
                 context.Index,

@@ -29,6 +29,7 @@ internal sealed class ReleaseNegotiation(
     private ulong _announceAfter = group.Suffix.LastIndex;
     private Configuration? _configuration;
     private bool _isChanged;
+    private int _rowVersion = -1;
     private long _openAtNs = long.MaxValue;
     private long _waitingSinceNs;
 
@@ -119,6 +120,29 @@ internal sealed class ReleaseNegotiation(
             DescribeRows();
             outbox.Propose(new(ReleaseAction.Announce, _shard.Replica, Value: 1) { Release = _own });
         }
+    }
+
+    /// <summary>The version that a release must declare to have this replica's state. The ledger's only permits a
+    /// transactional class's to rise, which it does once OnVersionRaised has succeeded.</summary>
+    internal int VersionOfState(int entered) => _rows is { HasBegun: true } ? _rows.Version : entered;
+
+    /// <summary>On a paused replica: tells the leaders that its release no longer limits what they write.</summary>
+    internal void Withdraw(ReleaseLedger ledger)
+    {
+        if (_rows is { IsUnreadable: true } && !group.IsRebuilding && outbox.IsDue(ReleaseAction.Announce, 1UL << 62))
+        {
+            Release paused = _own with { Rows = [.. Release.Paused], Version = int.Min(Version, ledger.Version) };
+            outbox.Propose(new(ReleaseAction.Announce, _shard.Replica) { Release = paused });
+        }
+    }
+
+    /// <summary>Returns an index that a snapshot should cover, or 0. A later release may lack a table or a member that
+    /// OnVersionRaised has emptied, and could then not replay the entries before.</summary>
+    internal ulong TakeRise()
+    {
+        // A new group has two transactions by then, and no data.
+        (int before, _rowVersion) = (_rowVersion, _rows?.Version ?? -1);
+        return before >= 0 && _rowVersion > before && _rows!.Position > 2 ? group.Frontiers.Applied : 0;
     }
 
     /// <param name="hasData">Whether the group has had a command.</param>
@@ -246,6 +270,8 @@ internal sealed class ReleaseNegotiation(
             ? _configuration.Level >= FeatureLevels.Secrets
             : ledger.SupportsSecrets(Members));
         move.ReadMembers(ledger, Members, _own.Build);
+        _rows?.Members = known;
+        _rows?.WantedVersion = int.Min(ledger.Version, _commonVersion);
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]));
@@ -331,7 +357,7 @@ internal sealed class ReleaseNegotiation(
     }
 
     private bool AwaitsMigration(ReleaseLedger ledger) =>
-        IsBeginning || (_rows is { HasBegun: true } && _rows.Version < ledger.Version);
+        IsBeginning || (_rows is { HasBegun: true } && _rows.Version < _rows.WantedVersion);
 
     /// <summary>Each member proposes its own, and the first in the log counts.</summary>
     private void ProposeSecret()

@@ -110,7 +110,7 @@ internal sealed class ResultCheck(
     /// <summary>The version has risen. Returns true if this release lacks it, and so has paused.</summary>
     internal bool PauseIfUnsupported()
     {
-        (int version, ulong index) = (_ledger.Version, _ledger.RaisedAt);
+        (int version, ulong index) = (negotiation.VersionOfState(_ledger.Version), _ledger.RaisedAt);
         bool isUnsupported = version > negotiation.Rises.Declared;
         if (isUnsupported)
         {

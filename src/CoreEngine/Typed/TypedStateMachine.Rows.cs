@@ -85,9 +85,7 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
         }
         catch (InvalidDataException error)
         {
-            Current = ContextOf(entry.Index, entry.Term, entry.Stamp);
-            throw new UnreadableCommandException(
-                $"this release cannot apply the transaction at index {entry.Index}: {error.Message}", error);
+            throw Unreadable(entry.Index, error);
         }
 
         return true;
@@ -101,9 +99,13 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
         }
         catch (InvalidDataException error)
         {
-            Current = ContextOf(last, 0, 0);
-            throw new UnreadableCommandException(
-                $"this release cannot read the state at index {last} whole: {error.Message}", error);
+            throw Unreadable(last, error);
         }
+    }
+
+    private UnreadableCommandException Unreadable(ulong index, InvalidDataException error)
+    {
+        (Current, RowState!.IsUnreadable) = (ContextOf(index, 0, 0), true);
+        return new($"this release cannot read the state at index {index} whole: {error.Message}", error);
     }
 }

@@ -10,6 +10,15 @@ namespace CoreEngine.Typed.Codecs;
 /// <param name="path">The members that lead to the collection.</param>
 internal sealed class ItemMigration(string[] path, Func<JsonNode?, JsonNode?> migrate)
 {
+    /// <summary>The field or table in which it changes something. Null if the state itself is the collection.</summary>
+    internal string? Root => path is [var first, ..] ? first.TrimEnd('?') : null;
+
+    /// <summary>The state may lack the root.</summary>
+    internal bool IsOptional => path is [[.., '?'], ..];
+
+    /// <summary>The same migration for one row of the table that it names.</summary>
+    internal Func<JsonNode?, JsonNode?> ForRow() => path is [_] ? migrate : new ItemMigration(path[1..], migrate).Apply;
+
     internal static Func<JsonNode?, JsonNode?> Of(string path, Func<JsonNode?, JsonNode?> migrate)
     {
         ArgumentNullException.ThrowIfNull(path);

@@ -104,6 +104,26 @@ internal static class StateJson
         }
     }
 
+    /// <summary>The same for a row. An exception's message has only the cause.</summary>
+    internal static ReadOnlySpan<byte> AdaptRow(
+        ReadOnlySpan<byte> json, Shape stored, Shape own, Func<JsonNode?, JsonNode?>[] migrations)
+    {
+        ReadOnlySpan<byte> migrated = Migrate(json, migrations);
+        if (KindCheck.InState(json, migrated, stored, own) is { } loss)
+        {
+            throw new InvalidDataException(loss);
+        }
+
+        var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(migrated));
+        using (var writer = new Utf8JsonWriter(adapted))
+        {
+            var root = new JsonCursor(migrated);
+            new Adapter(writer) { IsRow = true }.Write(ref root, own, stored, default, former: null);
+        }
+
+        return adapted.WrittenSpan;
+    }
+
     /// <summary>Without a stored structure, JSON that lacks a class's only field, a dictionary, is taken for that
     /// dictionary. Its keys are data, whatever their values.</summary>
     private static bool IsBareMap(JsonCursor root, Shape own, Shape stored)
@@ -123,6 +143,8 @@ internal static class StateJson
     private sealed class Adapter(Utf8JsonWriter writer)
     {
         private readonly Stack<string> _path = [];
+
+        internal bool IsRow { get; init; }
 
         /// <param name="initial">The value in this release's initial state, if it has one.</param>
         /// <param name="former">The same for the release that wrote the JSON.</param>
@@ -234,6 +256,12 @@ internal static class StateJson
             // Without a shape, nothing has recorded an initial value.
             bool isUnused = old is null ? !isKey && new JsonTree().Hash(value, Shape.Any) == 0
                 : old.IsComputed || SortedText(value, old.Shape) == (initial?.GetRawText() ?? old.Initial);
+            if (!isUnused && IsRow)
+            {
+                throw new InvalidDataException(
+                    $"${string.Concat(_path.Reverse())} has data, and the type has no such member");
+            }
+
             if (!isUnused)
             {
                 throw new InvalidDataException(

@@ -1,7 +1,6 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
-using System.IO;
 using System.Linq;
 using System.Text.Json.Nodes;
 using CoreEngine.Typed.Codecs;
@@ -16,9 +15,10 @@ internal interface IFieldRow
 {
     byte[] Shape { get; }
 
+    /// <param name="migrations">Those that the row has yet to go through.</param>
     /// <returns>A holder.</returns>
-    /// <exception cref="InvalidDataException">This release cannot read the row whole.</exception>
-    object Read(ReadOnlySpan<byte> json, StoredShape shape, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations);
+    /// <exception cref="System.IO.InvalidDataException">This release cannot read the row whole.</exception>
+    object Read(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations);
 
     /// <summary>Gives an instance a holder's values, or copies of those that it could change.</summary>
     void Load(object holder, object instance);
@@ -41,13 +41,8 @@ internal sealed class FieldRow<TMachine>(FieldState<TMachine> state, ObjectCodec
 
     public byte[] Shape => state.ShapeBytes(isExact: true);
 
-    public object Read(
-        ReadOnlySpan<byte> json, StoredShape shape, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations) =>
-        shape.Migrations <= migrations.Count
-            ? state.Read(json, shape.Bytes, [.. migrations.Skip(shape.Migrations)])
-            : throw new InvalidDataException(
-                $"The state has had {shape.Migrations} state migrations, and this release has {migrations.Count}. Run "
-                + "a release that has them all, and never remove one from StateMigrations.");
+    public object Read(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations) =>
+        state.Read(json, shape, migrations);
 
     public void Load(object holder, object instance)
     {

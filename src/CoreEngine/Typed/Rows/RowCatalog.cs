@@ -7,7 +7,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Typed.Rows;
 
 /// <summary>The form in which a release writes a row.</summary>
-/// <param name="Migrations">How many state migrations that release has.</param>
+/// <param name="Migrations">The number of that release's last state migration for such rows.</param>
 /// <param name="Bytes">Its exact <see cref="Codecs.Shape"/>.</param>
 internal sealed record StoredShape(int Migrations, byte[] Bytes)
 {
@@ -26,13 +26,20 @@ internal sealed record StoredShape(int Migrations, byte[] Bytes)
 /// <param name="Key">JSON: a scalar's name, an array around a nullable type, or an object of parts. An enum is an
 /// object with the member <c>$enum</c>, which has its numbers.</param>
 /// <param name="Shapes">A row starts with its shape's position here, and then has its JSON.</param>
-internal sealed record StoredTable(string Name, string Key, bool IgnoresCase, StoredShape[] Shapes);
+internal sealed record StoredTable(string Name, string Key, bool IgnoresCase, StoredShape[] Shapes)
+{
+    /// <summary>The key's exact shape, which adds the sizes of its integers and the names in its tuples.</summary>
+    internal byte[] KeyShape { get; init; } = [];
+
+    internal bool HasSameKeys(StoredTable other) =>
+        Key == other.Key && IgnoresCase == other.IgnoresCase && KeyShape.SequenceEqual(other.KeyShape);
+}
 
 /// <summary>Says what the trees of a <see cref="RowVersion"/> hold, so that rows can be read without their class. It
 /// also describes what a release would write.</summary>
 /// <param name="Version">The application version that the rows have been raised to.</param>
 /// <param name="Fields">The shape of the one row that has the class's other fields.</param>
-/// <param name="Tables">Only ever appended to, because a table's position gives its tree.</param>
+/// <param name="Tables">A table's position gives its tree, so it never moves.</param>
 internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[] Tables)
 {
     /// <exception cref="InvalidDataException">The bytes are not a catalog.</exception>
@@ -47,7 +54,10 @@ internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[]
                 Encoding.UTF8.GetString(reader.Bytes(bytes.Length)),
                 Encoding.UTF8.GetString(reader.Bytes(bytes.Length)),
                 reader.Flag(),
-                new StoredShape[reader.Number((ulong)bytes.Length)]);
+                new StoredShape[reader.Number((ulong)bytes.Length)])
+            {
+                KeyShape = reader.Bytes(bytes.Length).ToArray(),
+            };
             foreach (ref StoredShape shape in table.Shapes.AsSpan())
             {
                 shape = StoredShape.Read(ref reader);
@@ -71,6 +81,7 @@ internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[]
             target.Bytes(Encoding.UTF8.GetBytes(table.Key));
             target.Varint(table.IgnoresCase ? 1UL : 0);
             target.Varint((ulong)table.Shapes.Length);
+            target.Bytes(table.KeyShape);
             Array.ForEach(table.Shapes, shape => shape.Write(target));
         }
 

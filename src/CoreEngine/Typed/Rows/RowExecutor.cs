@@ -1,6 +1,5 @@
 using System;
 using System.Buffers;
-using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Apply;
 using CoreEngine.IO;
@@ -33,6 +32,7 @@ internal sealed class RowExecutor
     private bool _hasParts;
     private (ulong Index, ulong Term, ulong Stamp) _next;
     private byte[]? _secret;
+    private string[] _declared = [];
     private long _warnAtMs;
 
     /// <summary>Call it where the state machine may be entered.</summary>
@@ -58,25 +58,32 @@ internal sealed class RowExecutor
     internal void Advance(ulong index, ulong term, ulong stamp, in ApplyRules rules) =>
         (_next, _secret) = ((ulong.Max(index, _next.Index), term, ulong.Max(stamp, _next.Stamp)), rules.Secret);
 
+    /// <summary>Sets what the other members' releases read, and which tables they have.</summary>
+    internal void SetMembers(RowReader[] readers, string[] tables) =>
+        (_transaction.Readers, _declared) = (readers, tables);
+
     /// <summary>Writes the transaction that must precede the commands, if there is one. It has the whole state of a
     /// group without rows, and adds this release to the catalog. It also drops a former leader's parts.</summary>
-    internal void Prepare(ByteBuffer output)
+    /// <returns>Why no command can run, or default.</returns>
+    internal Refusal Prepare(ByteBuffer output)
     {
         RowLayout layout = _schema.LayoutOf(_rows);
         if (_rows.Position > 0 && layout.IsComplete && !_hasParts)
         {
-            return;
+            return default;
         }
 
         BeginChanges([]);
         RowEffects.Write(_changes, _rows.Position == 0 ? _transaction.Effects?.Export() : null);
         _ = _rows.Position == 0 ? _rows.Export(_changes, int.MaxValue).Last() : null;
-        if (!layout.IsComplete)
+        if (!layout.IsComplete && TryRegister() is { } refused)
         {
-            Register(layout);
+            Warn($"cannot store this release's state yet: {refused.Message}");
+            return refused.Refusal;
         }
 
         Commit(output, default);
+        return default;
     }
 
     /// <summary>Runs OnVersionRaised as a transaction.</summary>
@@ -135,24 +142,20 @@ internal sealed class RowExecutor
         Commit(output, call);
     }
 
-    private void Register(RowLayout layout)
+    private CommandRefusedException? TryRegister()
     {
-        object fields = _schema.FieldsOf(_rows);
-        _rows.PutOnly(RowVersion.CatalogTree, layout.Complete().ToBytes(), _changes);
-        var json = new ArrayBufferWriter<byte>();
-        _ = _schema.Fields.Write(fields, json, new(ReferenceEqualityComparer.Instance));
-        _rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, _changes);
-        (int start, TablePlace[] places) = (_changes.Length, _schema.LayoutOf(_rows).Tables);
-        foreach (TableCodec table in _schema.Tables.Where(it => layout.Tables[it.Ordinal].Tree < 0))
+        int start = _changes.Length;
+        try
         {
-            RowTree initial = _schema.Initial.Trees[RowVersion.FirstTable + table.Ordinal];
-            for (RowPlace row = initial.From([]); row.Exists; row = initial.Next(row))
-            {
-                RowChanges.Put(_changes, places[table.Ordinal].Tree, row.Key, [], row.Value);
-            }
+            new RowRegistration(_schema, _rows, _transaction.Readers, _declared).Write(_changes);
+        }
+        catch (CommandRefusedException refused)
+        {
+            return refused;
         }
 
         _rows.Apply(_changes.Written[start..]);
+        return null;
     }
 
     /// <summary>Leaves the reply and the changes in <see cref="_changes"/>, or else changes nothing.</summary>
@@ -177,7 +180,7 @@ internal sealed class RowExecutor
                 _instance.Raise(Version, context);
             }
 
-            WriteChanges(fields, mayRefuse: raisedTo is null);
+            WriteChanges(_transaction.Unreadable is { } caught ? throw caught : fields, mayRefuse: raisedTo is null);
             if (_transaction.Alarm is { } alarm)
             {
                 int replyBytes = Varint.SizeOf((ulong)_reply.WrittenCount) + _reply.WrittenCount;
@@ -188,7 +191,9 @@ internal sealed class RowExecutor
         {
             // The application's code may throw anything, and that fails only its call.
             _transaction.End(rollsBack: true);
-            return error;
+            return _transaction.Unreadable is { } cause
+                ? new CommandRefusedException(new(RefusalCode.NotDeployed), cause.Message)
+                : error;
         }
         finally
         {
@@ -222,7 +227,12 @@ internal sealed class RowExecutor
         object? holder = _schema.Fields.Write(_instance, json, _transaction.Seen);
         if (!json.WrittenSpan.SequenceEqual(_rows.Tree(RowVersion.FieldTree).Find([]).Value))
         {
-            holder ??= _schema.Fields.Read(json.WrittenSpan, _schema.Own.Fields, _schema.Migrations);
+            holder ??= _schema.Fields.Read(json.WrittenSpan, _schema.Own.Fields.Bytes, []);
+            foreach (RowReader reader in _transaction.Readers)
+            {
+                reader.RequireFields(json.WrittenSpan);
+            }
+
             _rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, _changes);
             _rows.Fields = holder;
         }

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Linq;
 
 namespace CoreEngine.Typed.Rows;
@@ -7,39 +6,59 @@ namespace CoreEngine.Typed.Rows;
 /// <summary>Where a release finds one of its tables.</summary>
 /// <param name="Tree">-1 if the catalog lacks the table.</param>
 /// <param name="Shape">The position of the release's own shape in <paramref name="Shapes"/>, or -1.</param>
-internal readonly record struct TablePlace(int Tree, int Shape, StoredShape[] Shapes);
+internal readonly record struct TablePlace(int Tree, int Shape, StoredShape[] Shapes)
+{
+    /// <summary>One for each shape, and null for the release's own.</summary>
+    internal RowConversion?[]? Conversions { get; init; }
+
+    /// <summary>Null if the keys are stored as the release would.</summary>
+    internal KeyFit? Keys { get; init; }
+
+    /// <summary>The release reads whatever row the table can have.</summary>
+    internal bool IsTotal => Keys?.IsTotal != false && Conversions?.All(static it => it?.IsTotal != false) != false;
+}
 
 /// <summary>Matches the tables of this release with those of a stored catalog.</summary>
-internal sealed class RowLayout(RowCatalog own, RowCatalog stored)
+internal sealed class RowLayout
 {
-    /// <summary>In the order of the release's declarations.</summary>
-    internal TablePlace[] Tables { get; } = Array.ConvertAll(own.Tables, table =>
-        Array.FindIndex(stored.Tables, it => it.Name == table.Name) is >= 0 and var at
-        && stored.Tables[at].Shapes is var shapes
-            ? new TablePlace(RowVersion.FirstTable + at, Array.FindIndex(shapes, table.Shapes[0].IsSame), shapes)
-            : new TablePlace(-1, 0, table.Shapes));
-
-    internal bool HasOwnFields { get; } = own.Fields.IsSame(stored.Fields);
-
-    /// <summary>The release can write without adding to the catalog.</summary>
-    internal bool IsComplete => HasOwnFields && Array.TrueForAll(Tables, static it => it is { Tree: > 0, Shape: >= 0 });
-
-    /// <summary>The stored catalog with all that this release writes.</summary>
-    internal RowCatalog Complete()
+    internal RowLayout(RowSchema schema, RowCatalog stored)
     {
-        List<StoredTable> tables = [.. stored.Tables];
-        foreach ((StoredTable table, TablePlace place) in own.Tables.Zip(Tables))
+        Tables = [.. schema.Tables.Select(table => Locate(table, schema.Own.Tables[table.Ordinal], stored))];
+        HasOwnFields = schema.Own.Fields.IsSame(stored.Fields);
+        IsComplete = HasOwnFields
+            && Array.TrueForAll(Tables, static it => it is { Tree: > 0, Shape: >= 0, Keys: null });
+        Ordinals = [.. stored.Tables.Select(table => schema.Tables.FindIndex(it => it.Name == table.Name))];
+        NeedsCheck = [.. Ordinals.Select(it => it < 0 || !Tables[it].IsTotal)];
+    }
+
+    /// <summary>In the order of the release's declarations.</summary>
+    internal TablePlace[] Tables { get; }
+
+    /// <summary>For each stored table, its position in <see cref="Tables"/>; -1 if the release lacks it.</summary>
+    internal int[] Ordinals { get; }
+
+    /// <summary>For each stored table, whether it can have a row that the release cannot read.</summary>
+    internal bool[] NeedsCheck { get; }
+
+    internal bool HasOwnFields { get; }
+
+    /// <summary>The release can write without changing the catalog.</summary>
+    internal bool IsComplete { get; }
+
+    private static TablePlace Locate(TableCodec table, StoredTable own, RowCatalog catalog)
+    {
+        int at = Array.FindIndex(catalog.Tables, it => it.Name == own.Name);
+        if (at < 0)
         {
-            if (place.Tree < 0)
-            {
-                tables.Add(table);
-            }
-            else if (place.Shape < 0 && place.Tree - RowVersion.FirstTable is var at)
-            {
-                tables[at] = tables[at] with { Shapes = [.. place.Shapes, table.Shapes[0]] };
-            }
+            return new(-1, 0, own.Shapes);
         }
 
-        return stored with { Fields = own.Fields, Tables = [.. tables] };
+        StoredTable stored = catalog.Tables[at];
+        int shape = Array.FindIndex(stored.Shapes, own.Shapes[0].IsSame);
+        return new(RowVersion.FirstTable + at, shape, stored.Shapes)
+        {
+            Conversions = [.. stored.Shapes.Select((it, each) => each == shape ? null : new RowConversion(table, it))],
+            Keys = stored.HasSameKeys(own) ? null : new(stored, own),
+        };
     }
 }

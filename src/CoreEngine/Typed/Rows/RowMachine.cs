@@ -19,6 +19,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <summary>Larger fields are decoded on a worker.</summary>
     private const int InlineFieldBytesMax = 16 * 1024;
 
+    private readonly RowCheck _check = new(schema, host);
     private RowVersion _rows = new();
 
     /// <summary>The parts of a transaction whose last entry is still to come.</summary>
@@ -31,6 +32,9 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <summary>The application version of the instance's state, if the group's has risen without it.</summary>
     private int? _formerVersion;
     private FormerSnapshot? _imported;
+
+    /// <summary>The last batch had rows that needed a check, so the next one probably has too.</summary>
+    private bool _isChecking;
     private RowTransaction? _idleQuery;
     private volatile int _version = -1;
 
@@ -38,7 +42,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     /// <summary>Commands from before the first transaction run on every replica. A backlog has a lock, which
     /// its readers hold during scans.</summary>
-    public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields || Effects is not null;
+    public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields || _isChecking || Effects is not null;
 
     /// <summary>Null unless the class has an outbox.</summary>
     internal IRowEffects? Effects { get; init; }
@@ -68,6 +72,16 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     /// <summary>A restart would begin with the snapshot or the commands of a deterministic class.</summary>
     internal bool HasFormerState { get; set; }
+
+    /// <summary>Shard's thread: the members' announcements. The array is replaced, and never changed.</summary>
+    internal Protocol.Releases.LedgerMember[] Members { get; set; } = [];
+
+    /// <summary>Shard's thread: the version that the group has entered, if all members' releases still allow it.
+    /// </summary>
+    internal int WantedVersion { get; set; }
+
+    /// <summary>The replica has paused at a transaction that its release cannot read.</summary>
+    internal bool IsUnreadable { get; set; }
 
     private bool HasLargeFields { get; set; }
 
@@ -145,7 +159,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         }
 
         (_captured, _parts) = (null, HasParts ? [] : _parts);
-        _rows.Apply(changes);
+        _rows.Apply(changes, _check);
         _rows.Position++;
         return reply;
     }
@@ -154,6 +168,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <exception cref="System.IO.InvalidDataException">This release cannot read them.</exception>
     internal void EndBatch()
     {
+        (_isChecking, _check.HasWorked) = (_check.HasWorked, false);
         if (Position > 0 && (_rows.Fields is null || _rows.Fields != _loaded))
         {
             schema.Fields.Load(_loaded = schema.FieldsOf(_rows), host);
@@ -212,6 +227,11 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     {
         RowSnapshot? snapshot = await RowSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
         RowVersion? rows = snapshot?.Rows;
+        if (rows is not null)
+        {
+            _check.RequireAll(rows);
+        }
+
         object? fields = rows is null ? null : schema.FieldsOf(rows);
         if (snapshot is not null)
         {
@@ -219,6 +239,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
             Effects?.Restore(snapshot.Backlog!());
         }
 
+        (IsUnreadable, _check.HasWorked) = (false, false);
         (_rows, _parts) = (rows is { Position: > 0 } ? rows : new(), [.. snapshot?.Parts ?? []]);
         (_captured, _loaded, _formerVersion, _version) = (null, null, null, -1);
         Former = rows is { Position: 0 } ? rows : null;

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.IO;
 using System.Text.Json.Nodes;
 using CoreEngine.Protocol.Wire;
 
@@ -20,9 +21,14 @@ internal sealed class RowSchema
 
     internal IReadOnlyList<Func<JsonNode?, JsonNode?>> Migrations { get; private set; } = [];
 
+    internal RowMigrations RowMigrations =>
+        field ??= new(Migrations, [.. Tables.ConvertAll(static it => it.Name)], Fields.Shape);
+
     /// <summary>What this release writes.</summary>
     internal RowCatalog Own => field ??= new(
-        0, new(Migrations.Count, Fields.Shape), [.. Tables.ConvertAll(it => it.Describe(Migrations.Count))]);
+        0,
+        new(RowMigrations.FieldCount, Fields.Shape),
+        [.. Tables.ConvertAll(it => it.Describe(RowMigrations.CountOf(it.Name)))]);
 
     /// <summary>Holds the rows until the instance joins a group: those of its constructor, and of a unit test.
     /// </summary>
@@ -66,9 +72,33 @@ internal sealed class RowSchema
         : place.Tree < rows.Trees.Count ? rows.Trees[place.Tree]
         : new();
 
-    internal RowLayout LayoutOf(RowVersion rows) => rows.Layout ??= new(Own, rows.Catalog);
+    internal RowLayout LayoutOf(RowVersion rows) => rows.Layout ??= new(this, rows.Catalog);
 
-    /// <exception cref="System.IO.InvalidDataException">This release cannot read them whole.</exception>
-    internal object FieldsOf(RowVersion rows) =>
-        rows.Fields ??= Fields.Read(rows.Tree(RowVersion.FieldTree).Find([]).Value, rows.Catalog.Fields, Migrations);
+    /// <exception cref="InvalidDataException">This release cannot read them whole.</exception>
+    internal object FieldsOf(RowVersion rows) => rows.Fields ??= ReadFields(rows);
+
+    private object ReadFields(RowVersion rows)
+    {
+        StoredShape stored = rows.Catalog.Fields;
+        try
+        {
+            ReadOnlySpan<byte> json = rows.Tree(RowVersion.FieldTree).Find([]).Value;
+            return Fields.Read(json, stored.Bytes, RowMigrations.PendingForFields(stored));
+        }
+        catch (InvalidDataException error) when (FindFormerField(stored, error) is { } table)
+        {
+            throw new InvalidDataException(
+                $"'{table}' is stored as a plain field with data, and this release has a table of that name. Keep the "
+                + "field, give the table another name, and fill it in OnVersionRaised.", error);
+        }
+        catch (Exception error) when (error is not (InvalidDataException or OutOfMemoryException))
+        {
+            // The application's code may throw anything.
+            throw new InvalidDataException($"A state migration threw {error.GetType().Name}: {error.Message}", error);
+        }
+    }
+
+    private string? FindFormerField(StoredShape stored, InvalidDataException error) => Tables.Find(it =>
+        Codecs.Shape.Parse(stored.Bytes)?.Members.ContainsKey(it.Name) == true
+        && error.Message.Contains($"$.{it.Name},", StringComparison.Ordinal))?.Name;
 }

@@ -47,10 +47,16 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
     /// <summary>Set by a live query, until the transaction ends.</summary>
     internal RowReads? Reads { get; set; }
 
+    /// <summary>The members whose releases may not read what it writes.</summary>
+    internal RowReader[] Readers { get; set; } = [];
+
+    /// <summary>Why a stored row could not be read. That is no result of the command, even if it catches it.</summary>
+    internal Exception? Unreadable { get; set; }
+
     /// <summary>Any thread: makes the next use of a table throw, for good.</summary>
     internal void Abandon() => _isAbandoned = true;
 
-    internal void Begin(RowVersion rows) => (Rows, Alarm) = (rows, null);
+    internal void Begin(RowVersion rows) => (Rows, Alarm, Unreadable) = (rows, null, null);
 
     internal TableWork Open(TableCodec table)
     {

@@ -56,7 +56,7 @@ internal sealed class RowVersion
 
     /// <summary>Applies the output of <see cref="RowChanges"/>.</summary>
     /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
-    internal void Apply(ReadOnlySpan<byte> changes)
+    internal void Apply(ReadOnlySpan<byte> changes, RowCheck? check = null)
     {
         var reader = new FieldReader(changes);
         while (!reader.IsComplete)
@@ -84,6 +84,11 @@ internal sealed class RowVersion
             if (id < FirstTable)
             {
                 (_catalog, Layout, Fields) = id == CatalogTree ? default : (_catalog, Layout, (object?)null);
+            }
+
+            if (kind <= RowChange.Patch)
+            {
+                check?.Stored(this, id, key);
             }
         }
     }

@@ -23,7 +23,16 @@ internal abstract class TableCodec(RowSchema schema, string name, bool ignoresCa
     /// <summary>Its position among the release's tables.</summary>
     internal int Ordinal { get; } = schema.Tables.Count;
 
+    internal abstract Shape Shape { get; }
+
     internal abstract StoredTable Describe(int migrations);
+
+    /// <exception cref="JsonException">The JSON is no row of this release.</exception>
+    internal abstract void Decode(ReadOnlySpan<byte> json);
+
+    /// <summary>Writes a stored row in this release's shape, which has the given position.</summary>
+    internal abstract void Rewrite(
+        ReadOnlySpan<byte> stored, in TablePlace place, int shape, ArrayBufferWriter<byte> output);
 
     internal abstract TableWork CreateWork(RowTransaction transaction);
 
@@ -44,10 +53,19 @@ internal sealed class TableCodec<TKey, TRow>(
     /// <summary>A row that was only read has not changed, and its copies are all alike.</summary>
     internal bool IsImmutable { get; } = rows.IsImmutable([]);
 
-    internal Shape Shape => field ??= rows.Describe(new(JsonUse.State) { IsExact = true });
+    internal override Shape Shape => field ??= rows.Describe(new(JsonUse.State) { IsExact = true });
 
     internal override StoredTable Describe(int migrations) =>
-        new(Name, _keyFormat.ToJsonString(), IgnoresCase, [new(migrations, Shape.ToBytes())]);
+        new(Name, _keyFormat.ToJsonString(), IgnoresCase, [new(migrations, Shape.ToBytes())])
+        {
+            KeyShape = keys.Describe(new(JsonUse.State) { IsExact = true }).ToBytes(),
+        };
+
+    internal override void Decode(ReadOnlySpan<byte> json) => rows.Read(json, JsonUse.State);
+
+    internal override void Rewrite(
+        ReadOnlySpan<byte> stored, in TablePlace place, int shape, ArrayBufferWriter<byte> output) =>
+        WriteRow(output, ReadRow(stored, place, out _), shape, new(ReferenceEqualityComparer.Instance));
 
     internal override TableWork CreateWork(RowTransaction transaction) => new TableWork<TKey, TRow>(this, transaction);
 
@@ -76,7 +94,7 @@ internal sealed class TableCodec<TKey, TRow>(
         isOwnShape = (int)shape == place.Shape;
         try
         {
-            return rows.Read(isOwnShape ? reader.Rest : Adapt(reader.Rest, place.Shapes[shape]), JsonUse.State);
+            return rows.Read(isOwnShape ? reader.Rest : place.Conversions![shape]!.Convert(reader.Rest), JsonUse.State);
         }
         catch (JsonException error)
         {
@@ -102,7 +120,4 @@ internal sealed class TableCodec<TKey, TRow>(
             _ = ReadRow(stored, place, out _);
         }
     }
-
-    private ReadOnlySpan<byte> Adapt(ReadOnlySpan<byte> json, StoredShape writer) =>
-        StateJson.Adapt(json, writer.Bytes, Shape, default, [], isConverted: false, isRewritten: false);
 }

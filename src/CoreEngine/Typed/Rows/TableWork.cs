@@ -175,7 +175,7 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
     /// <summary>A mutable row is kept, so that the transaction sees its own changes to it.</summary>
     private TRow Load(RowPlace place, int orderBytes)
     {
-        TRow row = codec.ReadRow(place.Value, Place, out bool isOwnShape);
+        TRow row = ReadStored(place, out bool isOwnShape);
         if (!codec.IsImmutable)
         {
             ref TouchedRow<TRow> touched =
@@ -186,6 +186,19 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
         }
 
         return row;
+    }
+
+    private TRow ReadStored(RowPlace place, out bool isOwnShape)
+    {
+        try
+        {
+            return codec.ReadRow(place.Value, Place, out isOwnShape);
+        }
+        catch (System.IO.InvalidDataException error)
+        {
+            transaction.Unreadable = error;
+            throw;
+        }
     }
 
     /// <summary>Merely reading a row of another release must not rewrite it, or that release might not read it.
@@ -219,6 +232,11 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
         }
 
         codec.RequireReadable(value, Place);
+        foreach (RowReader reader in transaction.Readers)
+        {
+            reader.RequireRow(codec.Ordinal, key, value);
+        }
+
         if ((long)changes.Length + value.Length > ResultWriter.ChangeBytesMax)
         {
             throw new UnserializableException(

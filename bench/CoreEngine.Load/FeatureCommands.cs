@@ -62,6 +62,12 @@ internal static class FeatureCommands
             Callers(),
             Ladder.LadderRows.OwnOptions),
         Of(
+            "tables",
+            "a class with tables against a deterministic one, and a million rows against ten thousand",
+            Ladder.TableRows.RunAsync,
+            Callers(),
+            Ladder.TableRows.OwnOptions),
+        Of(
             "feed",
             "writes with ten change feed consumers and without, interleaved in one process, 16 B",
             FeedRows.RunAsync,

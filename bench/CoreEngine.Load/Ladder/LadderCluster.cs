@@ -48,11 +48,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     /// <summary>Returns once a call of the row has succeeded at each replica.</summary>
     internal async Task OpenAsync(string row)
     {
-        foreach (EngineOptions options in LocalCluster.Format(home))
-        {
-            _engines.Add(await Engine.OpenAsync(options, stop));
-        }
-
+        await OpenEnginesAsync();
         await (row switch
         {
             Raw => OpenRawAsync(),
@@ -74,6 +70,14 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
             await _call(replica, timeout.Token);
             _ = _done > 0 ? 0 : throw new IOException($"{row}: no call succeeded: {LastFailure}");
         }
+    }
+
+    /// <summary>Opens a group, and returns its leader. <see cref="Use"/> then says what the callers do.</summary>
+    internal async Task<Group> OpenLeaderAsync(Func<IStateMachine> create)
+    {
+        await OpenEnginesAsync();
+        Group[] groups = await OpenGroupsAsync(_ => create());
+        return groups[await groups[0].WaitForLeaderAsync(stop) - 1];
     }
 
     /// <summary>Runs the callers until either limit is reached, and returns the number of successful calls.</summary>
@@ -98,6 +102,15 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     }
 
     private static IdempotencyKey NewKey() => IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromMinutes(5));
+
+    private async Task OpenEnginesAsync()
+    {
+        GC.Collect();
+        foreach (EngineOptions options in LocalCluster.Format(home))
+        {
+            _engines.Add(await Engine.OpenAsync(options, stop));
+        }
+    }
 
     private ChangeTable CreateTable(int replica)
     {
@@ -144,7 +157,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     }
 
     /// <summary>The loop awaits the library's own task, so that it allocates nothing for a call.</summary>
-    private void Use<T>(Func<int, ValueTask<T>> call, Func<T, bool> hasSucceeded) => _call = async (replica, end) =>
+    internal void Use<T>(Func<int, ValueTask<T>> call, Func<T, bool> hasSucceeded) => _call = async (replica, end) =>
     {
         for (long done = 0; done < _doneMax && !end.IsCancellationRequested;)
         {

@@ -84,5 +84,6 @@ internal sealed partial class Reminders
     public long Fired() => _fired;
 
     [Alarm(nameof(Reminder.Due), Table = nameof(_reminders))]
-    private void Fire(int id, Reminder reminder) => (_reminders[id], _fired) = (reminder with { Due = null }, _fired + 1);
+    private void Fire(int id, Reminder reminder) =>
+        (_reminders[id], _fired) = (reminder with { Due = null }, _fired + 1);
 }

@@ -28,7 +28,7 @@ internal static class ClockRules
         "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",
         "src/CoreEngine/Generated/Alarm.cs", "src/CoreEngine/Generated/AlarmAttempts.cs",
         "src/CoreEngine/Generated/DueAlarms.cs", "src/CoreEngine/Generated/RowAlarm.cs",
-        "src/CoreEngine/Generated/ReplicatedModel.Alarms.cs",
+        "src/CoreEngine/Generated/ReplicatedModel.Alarms.cs", "src/CoreEngine/Typed/Rows/RowKeys.cs",
     ];
 
     /// <summary>No file of the engine itself names another clock.</summary>

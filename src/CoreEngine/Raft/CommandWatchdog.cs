@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
@@ -21,7 +22,12 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
     /// <summary>The jobs that were given up and have not returned. Each holds a thread.</summary>
     private readonly List<ExecutionJob> _abandoned = [];
     private long _stuckAtNs = long.MaxValue;
-    private long _startedNs;
+
+    /// <summary>The job's running call at the last check, the time of that check, and how long the call had left.
+    /// </summary>
+    private (int Call, long CheckedNs, long LeftNs) _watched;
+
+    /// <summary>The time of the next check, while a job runs.</summary>
     private long _dueNs = long.MaxValue;
     private long _prepareAtNs;
     private int _preparationFailures;
@@ -39,9 +45,11 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
     /// <summary>The caller should learn of the failure before its own timeout, and so should those behind it.</summary>
     private long LimitNs => shard.ProposalTimeoutNs / 2;
 
+    private long StepNs => LimitNs / 20;
+
     internal bool HasCondemned(in EntryOrigin call) => Failure is not null && call == _condemned;
 
-    internal void Started() => (_startedNs, _dueNs) = (shard.Now, shard.Now + LimitNs);
+    internal void Started() => (_watched, _dueNs) = ((0, shard.Now, LimitNs), shard.Now + StepNs);
 
     internal void Ended() => _dueNs = long.MaxValue;
 
@@ -56,15 +64,15 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
         }
 
         int ran = job.Ran;
-        _dueNs = _startedNs + (LimitNs * (ran < 0 ? PreparationFactor : 1));
-        if (job.IsRunning && (shard.Now < _dueNs || ran >= job.Calls.Count))
+        long limitNs = LimitNs * (ran < 0 ? PreparationFactor : 1);
+        if (job.IsRunning && (HasTimeLeft(ran, limitNs) || ran >= job.Calls.Count))
         {
             return false;
         }
 
         Exception error = job.IsRunning
             ? new TimeoutException(
-                $"It did not return within {(_dueNs - _startedNs) / 1e9:0.#} s. Look for an endless loop or a "
+                $"It did not return within {limitNs / 1e9:0.#} s. Look for an endless loop or a "
                 + "blocking call. If it needs that long, split its work, or raise ProposalTimeout.")
             : job.Error!;
         if (ran < 0 || ran >= job.Calls.Count)
@@ -89,7 +97,7 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
 
     internal void Abandon(ExecutionJob job)
     {
-        long patienceNs = long.Max(_dueNs == long.MaxValue ? 0 : _dueNs - shard.Now, 0) + AbortNs;
+        long patienceNs = long.Max(_watched.LeftNs, 0) + AbortNs;
         job.Abandon(TimeSpan.FromTicks(patienceNs / TimeSpan.NanosecondsPerTick));
         _abandoned.Add(job);
         _stuckAtNs = shard.Now + patienceNs + StuckNs;
@@ -115,6 +123,16 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
                 _ = group.Driver.TransferAsync(0, shard.LeaderlessTimeoutNs).AsTask();
             }
         }
+    }
+
+    /// <summary>A pause of the whole process, or a breakpoint, is not the command's fault. So a late check counts as
+    /// little more than a punctual one.</summary>
+    private bool HasTimeLeft(int call, long limitNs)
+    {
+        long passedNs = Debugger.IsAttached ? 0 : long.Min(shard.Now - _watched.CheckedNs, 2 * StepNs);
+        _watched = (call, shard.Now, call == _watched.Call ? _watched.LeftNs - passedNs : limitNs);
+        _dueNs = shard.Now + StepNs;
+        return _watched.LeftNs > 0;
     }
 
     private bool Succeeded(ExecutionJob job)

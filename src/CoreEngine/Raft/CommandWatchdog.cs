@@ -55,22 +55,23 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
 
     internal void Forget() => (Failure, _condemned) = (null, default);
 
+    /// <param name="isRunning">Read once, because the job can end at any moment.</param>
     /// <returns>True if the job has failed or is overdue, and must be dropped.</returns>
-    internal bool Check(ExecutionJob job)
+    internal bool Check(ExecutionJob job, bool isRunning)
     {
-        if (!job.IsRunning && job.Error is null)
+        if (!isRunning && job.Error is null)
         {
             return _dueNs != long.MaxValue && Succeeded(job);
         }
 
         int ran = job.Ran;
         long limitNs = LimitNs * (ran < 0 ? PreparationFactor : 1);
-        if (job.IsRunning && (HasTimeLeft(ran, limitNs) || ran >= job.Calls.Count))
+        if (isRunning && (HasTimeLeft(ran, limitNs) || ran >= job.Calls.Count))
         {
             return false;
         }
 
-        Exception error = job.IsRunning
+        Exception error = isRunning
             ? new TimeoutException(
                 $"It did not return within {limitNs / 1e9:0.#} s. Look for an endless loop or a "
                 + "blocking call. If it needs that long, split its work, or raise ProposalTimeout.")

@@ -57,7 +57,7 @@ internal sealed class Executions(
 
     /// <summary>Whether the leader's commands come here. Below this level, a member may run 0.6.0.</summary>
     internal bool IsOn => core.Status.Role == Role.Leader
-        && (rows.HasTables || group.Configuration.Level >= FeatureLevels.Secrets);
+        && (rows.HasBegun || rows.HasTables || group.Configuration.Level >= FeatureLevels.Secrets);
 
     /// <summary>Why the leader can take no call now, or default.</summary>
     internal Refusal Admit(int bytes) => Obstacle() is { Code: not RefusalCode.None } obstacle ? obstacle
@@ -100,7 +100,8 @@ internal sealed class Executions(
 
         if (_hasJob)
         {
-            return _watchdog.Check(_job!) ? Restart() : !_job!.IsRunning && Append(_job);
+            bool isRunning = _job!.IsRunning;
+            return _watchdog.Check(_job, isRunning) ? Restart() : !isRunning && Append(_job);
         }
 
         _queue.Refuse(shard.Now, new(RefusalCode.QueueFull, (ulong)group.Slots.InUse));

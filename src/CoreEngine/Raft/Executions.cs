@@ -52,7 +52,7 @@ internal sealed class Executions(
     internal RowDeployment Deployment { get; } = new(shard, group, rows);
 
     internal long Deadline => long.Min(
-        _watchdog.Deadline,
+        long.Min(_watchdog.Deadline, Deployment.Deadline),
         _hasJob ? long.MaxValue : long.Min(_queue.Deadline, _executor is null ? long.MaxValue : _activeNs + IdleNs));
 
     /// <summary>Whether the leader's commands come here. Below this level, a member may run 0.6.0.</summary>

@@ -27,6 +27,9 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
     private RowReader[] _readers = [];
     private Task<TransferResult>? _transfer;
 
+    /// <summary>An attempt can fail at once, and the leader's own calls would then run again without a pause.</summary>
+    private long _heldUntilNs;
+
     /// <summary>The current series of attempts to hand over.</summary>
     private (ulong Term, long SinceNs) _attempts;
 
@@ -34,7 +37,9 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
     internal string[] Declared { get; private set; } = [];
 
     /// <summary>No call may run meanwhile, or it would overtake those that were sent back.</summary>
-    internal bool IsHandingOver => _transfer is { IsCompleted: false };
+    internal bool IsHandingOver => _transfer is { IsCompleted: false } || shard.Now < _heldUntilNs;
+
+    internal long Deadline => shard.Now < _heldUntilNs ? _heldUntilNs : long.MaxValue;
 
     /// <summary>The members that the next job's writes must be checked for. Empty unless the releases differ.</summary>
     internal RowReader[] FindReaders()
@@ -127,17 +132,20 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
         };
     }
 
-    /// <summary>A node stays connected if only this group has stopped there. A member of a quiescent group is silent
-    /// too, but has the whole log.</summary>
+    /// <summary>A node stays connected, and even sends notices, if only this group has stopped there. So a member is
+    /// also absent once it has made no progress for a while, although it lags or has not answered a handover.</summary>
     private bool IsPresent(Member member)
     {
-        (long contactNs, ulong? match, _, _, _) = group.Driver.ProgressOf(member.Replica);
-        if (contactNs != member.Heard.ContactNs || match >= group.Suffix.LastIndex)
+        ulong match = group.Driver.ProgressOf(member.Replica) is (_, { } known, _, _, _) ? known : 0;
+        bool isSilent = shard.Now - _heldUntilNs < shard.LeaderlessTimeoutNs
+            && _transfer is { IsCompletedSuccessfully: true, Result.Refusal: var refusal }
+            && (refusal.Code, refusal.First) == (RefusalCode.TransferTargetSilent, member.Replica);
+        if (match != member.Progress.Match || (match >= group.Suffix.LastIndex && !isSilent))
         {
-            member.Heard = (contactNs, shard.Now);
+            member.Progress = (match, shard.Now);
         }
 
-        return group.IsLinked(member.Replica) && shard.Now - member.Heard.SeenNs < shard.LeaderlessTimeoutNs;
+        return group.IsLinked(member.Replica) && shard.Now - member.Progress.SeenNs < shard.LeaderlessTimeoutNs;
     }
 
     /// <summary>The first attempts of a new leader fail. If all do, the calls are refused for a while, so that those
@@ -159,6 +167,7 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
             return false;
         }
 
+        _heldUntilNs = shard.Now + ShardContext.Nanoseconds(shard.Options.Heartbeat);
         long withinNs = ShardContext.Nanoseconds(TransferTimeout.Of(group.Context));
         _transfer = group.Driver.TransferAsync(replica, withinNs, TransferKind.Stalled).AsTask();
         return true;
@@ -168,7 +177,7 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
     {
         internal RowReader? Reader { get; init; }
 
-        /// <summary>The time of its last message, and when the leader first saw that.</summary>
-        internal (long ContactNs, long SeenNs) Heard { get; set; } = (-1, 0);
+        /// <summary>How much of the log it has, and when that last showed it to be running.</summary>
+        internal (ulong? Match, long SeenNs) Progress { get; set; }
     }
 }

@@ -77,6 +77,19 @@ public sealed class RowDeploymentTests
     }
 
     [SimulatedFact]
+    public async Task A_release_that_refuses_its_snapshot_holds_nothing_back()
+    {
+        await using RowCluster cluster = await StartAsync();
+        await DeployAsync(cluster, 1, new Shop.Active());
+        await DeployAsync(cluster, 2, new Shop.Active());
+        Assert.True((await cluster[3].SnapshotAsync()).IsTaken);
+        await DeployAsync(cluster, 3, new Shop.MemberRenamed());
+
+        Assert.NotNull(cluster[3].Fault);
+        _ = (await cluster[1].As<Shop.Active>().PutAsync("bob", 70)).EnsureSuccess();
+    }
+
+    [SimulatedFact]
     public async Task A_write_is_refused_if_it_does_not_fit_a_member_that_was_rolled_back()
     {
         await using RowCluster cluster = await RowCluster.StartAsync(static () => new Shop.First());

@@ -11,6 +11,7 @@ namespace CoreEngine.Typed.Rows;
 internal sealed class ShapeFit
 {
     private readonly bool _isFields;
+    private readonly bool _addsRequired;
 
     /// <param name="isFields">The JSON is that of a class's fields. Their initial values decide about the members that
     /// one release lacks, which is left to <see cref="StateJson"/>.</param>
@@ -22,6 +23,7 @@ internal sealed class ShapeFit
         {
             DropsMembers |= ours.Members.Keys.Any(name => !theirs.Members.ContainsKey(name));
             ChangesComparers |= ours.Comparer?.Text != theirs.Comparer?.Text;
+            _addsRequired |= FindMissing(ours, theirs) is not null;
             ChangesTypes |= !HasSameValues(ours, theirs) || theirs.Members.Any(it =>
                 it.Value.Initial is null && !ours.Members.ContainsKey(it.Key));
         }
@@ -66,8 +68,7 @@ internal sealed class ShapeFit
     }
 
     private static bool HasSameValues(Shape writer, Shape reader) =>
-        (writer.Kind == reader.Kind
-            || (IntegerKinds.Widens(writer.Kind, reader.Kind) && reader.Kind is not ("Int128" or "UInt128")))
+        (writer.Kind == reader.Kind || Widens(writer.Kind, reader.Kind))
         && (reader.IsNullable || !writer.IsNullable)
         && (writer.KeepsOrder, writer.IsStack, writer.Discriminator, writer.Numbering is "")
             == (reader.KeepsOrder, reader.IsStack, reader.Discriminator, reader.Numbering is "")
@@ -75,6 +76,11 @@ internal sealed class ShapeFit
         && (writer.Kind == Shape.Choice
             ? !Numbers(writer).Except(Numbers(reader)).Any()
             : !Labels.Differ(writer, reader));
+
+    /// <summary>A decimal holds every integer of up to 64 bits.</summary>
+    private static bool Widens(string source, string target) => target is nameof(Decimal)
+        ? IntegerKinds.Widens(source, nameof(Int64)) || source is nameof(UInt64)
+        : IntegerKinds.Widens(source, target) && target is not (nameof(Int128) or nameof(UInt128));
 
     private static IEnumerable<(string, string)> Numbers(Shape choice) =>
         choice.Cases.Keys.Zip(choice.Label.Split(','));
@@ -193,7 +199,7 @@ internal sealed class ShapeFit
             }
         }
 
-        return hasInitial || !ChangesTypes ? null : FindMissing(writer, reader);
+        return hasInitial || !_addsRequired ? null : FindMissing(writer, reader);
     }
 
     private static string? FindMissing(Shape writer, Shape reader) => reader.Members

@@ -85,13 +85,17 @@ public static partial class CoreEngineExtensions
 
     /// <summary>For tests: runs the engine as a single Raft replica in memory, in place of the configured deployment.
     /// It opens no port, and <see cref="EngineOptions.Directory"/> is a new temporary directory that is deleted with
-    /// the host. Call it before or after <see cref="AddCoreEngine"/>.</summary>
+    /// the host. Call it before or after <see cref="AddCoreEngine"/>. A registered <see cref="TimeProvider"/>, such as
+    /// a <see cref="TestClock"/>, gives the time of transactions and their alarms.</summary>
     /// <param name="services">The host's services.</param>
     /// <param name="restoreFrom">A backup to start from, without its Data Protection keys. Null starts empty.</param>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]
     public static IServiceCollection UseInMemoryCoreEngine(
         this IServiceCollection services, string? restoreFrom = null) =>
-        services.AddSingleton(_ => new TestReplica(restoreFrom));
+        services.AddSingleton(all => new TestReplica(restoreFrom)
+        {
+            Time = all.GetService<TimeProvider>() ?? Ambient.Time,
+        });
 
     /// <inheritdoc cref="UseInMemoryCoreEngine(IServiceCollection, string?)" path="/summary"/>
     /// <param name="builder">The builder of a <c>WebApplicationFactory</c>.</param>

@@ -167,6 +167,7 @@ public sealed partial class Engine : IAsyncDisposable
         options = options with { SkipCommands = options.SkipCommands.ToArray() };
         OptionsCheck.Verify(machine, options);
         (machine as Typed.IReleasedMachine)?.VerifyRelease();
+        (_host.Options.TestTime is null ? null : machine as Typed.ITestedMachine)?.BeginTest();
         return AlarmClock.StartWhenOpen(_host.OpenGroupAsync(name, machine, options, cancellationToken), machine);
     }
 

@@ -116,6 +116,9 @@ public sealed record EngineOptions
     /// <summary>Null unless the engine belongs to an <see cref="InMemoryCluster"/>.</summary>
     internal MemoryNode? Memory { get; init; }
 
+    /// <summary>Null except in an application's unit test: the time of day for transactions and their alarms.</summary>
+    internal TimeProvider? TestTime { get; init; }
+
     /// <summary>The initial value of the 32-bit counters that wrap. Zero except in tests.</summary>
     internal uint CounterStart { get; init; }
 

@@ -27,9 +27,13 @@ internal static class ClockRules
         "src/CoreEngine/BackupSummary.cs", "src/CoreEngine/Backup/BackupReader.cs",
         "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",
         "src/CoreEngine/Generated/Alarm.cs", "src/CoreEngine/Generated/AlarmAttempts.cs",
-        "src/CoreEngine/Generated/DueAlarms.cs", "src/CoreEngine/Generated/RowAlarm.cs",
+        "src/CoreEngine/Generated/RowAlarm.cs",
         "src/CoreEngine/Generated/ReplicatedModel.Alarms.cs", "src/CoreEngine/Typed/Rows/RowKeys.cs",
     ];
+
+    /// <summary>Where a test's time of day reaches transactions and alarms.</summary>
+    private static readonly string[] TestTimePlaces =
+        ["src/CoreEngine/TestClock.cs", "src/CoreEngine/EngineOptions.cs", "src/CoreEngine/Generated/Alarm.cs"];
 
     /// <summary>No file of the engine itself names another clock.</summary>
     internal static IEnumerable<Finding> OneClock(SourceFile file)
@@ -53,5 +57,6 @@ internal static class ClockRules
 
     private static bool IsOther(string name, string path) =>
         OtherClocks.Contains(name)
-        && !(name is "DateTime" or "DateTimeOffset" or "UtcNow" && WallPlaces.Contains(path));
+        && !(name is "DateTime" or "DateTimeOffset" or "UtcNow" && WallPlaces.Contains(path))
+        && !(name is "DateTimeOffset" or "TimeProvider" && TestTimePlaces.Contains(path));
 }

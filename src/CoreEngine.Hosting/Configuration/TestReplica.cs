@@ -23,6 +23,9 @@ internal sealed class TestReplica(string? backup) : IDisposable
     /// <summary>The tool that has loaded the application to inspect it, or null.</summary>
     internal string? Tool { get; init; } = ToolOf(Assembly.GetEntryAssembly()?.GetName());
 
+    /// <summary>The application's time of day. Null under a tool.</summary>
+    internal TimeProvider? Time { get; init; }
+
     public void Dispose()
     {
         if (!Interlocked.Exchange(ref _isDisposed, true))
@@ -77,6 +80,7 @@ internal sealed class TestReplica(string? backup) : IDisposable
             Replica = 1,
             Cluster = cluster,
             Directory = _directory.FullName,
+            TestTime = Time,
             Memory = MemoryNode.Alone(cluster),
             Listen = new IPEndPoint(IPAddress.Loopback, 1),
             Advertise = null,

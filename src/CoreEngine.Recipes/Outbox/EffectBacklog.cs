@@ -1,6 +1,5 @@
 using System;
 using System.Buffers;
-using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
@@ -43,9 +42,6 @@ public sealed class EffectBacklog
 
     /// <summary>Not replicated: the limits of this replica's typed state machine. Null for a raw one.</summary>
     internal OutboxLimits? ConfiguredLimits { get; set; }
-
-    /// <summary>Not replicated, and only in unit tests: every effect that was stored.</summary>
-    internal ConcurrentQueue<Effect>? Journal { get; set; }
 
     /// <summary>The limits to report by. A raw state machine has no headroom, and none until it emits.</summary>
     internal OutboxLimits? Limits =>
@@ -156,7 +152,6 @@ public sealed class EffectBacklog
                 var copy = new Effect(Effect.WellFormed(effect.Key), copies ? effect.Payload.ToArray() : effect.Payload);
                 var stored = new StoredEffect(position, copy) { EmittedMs = emittedMs };
                 _pending.Add(stored);
-                Journal?.Enqueue(copy);
                 _next = position.Successor;
                 Notify(stored.Key);
             }

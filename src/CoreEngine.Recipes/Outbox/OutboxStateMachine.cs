@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
@@ -17,13 +18,16 @@ namespace CoreEngine.Recipes.Outbox;
 [SuppressMessage("Design", "CA1033", Justification = "only the dispatcher uses the backlog")]
 [SuppressMessage("ApiDesign", "RS0022", Justification = "the base class's protected members are sealed or public API")]
 public abstract class OutboxStateMachine<TState, TCommand, TReply>
-    : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine
+    : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine, ITestedMachine
 {
     private readonly StrongBox<bool> _isReplySkipped;
     private readonly OutboxLimits _configured;
     private readonly List<Effect> _emitted = [];
     private long _emittedBytes;
     private bool _hasReportedNullKey;
+
+    /// <summary>Not replicated, and only in unit tests: every effect so far.</summary>
+    private ConcurrentQueue<Effect>? _journal;
 
     /// <summary>The current command's changes could not be undone, so all that it emits is stored.</summary>
     private bool _acceptsAll;
@@ -119,10 +123,12 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <summary>For unit tests: all effects that this instance has emitted, in order, delivered or not.</summary>
     /// <exception cref="InvalidOperationException">Its group is not one of a unit test, so it keeps no such list.
     /// </exception>
-    public IReadOnlyList<Effect> GetEmittedEffects() => Backlog.Journal?.ToArray() ?? (WasOpenedInGroup
+    public IReadOnlyList<Effect> GetEmittedEffects() => _journal?.ToArray() ?? (WasOpenedInGroup
         ? throw new InvalidOperationException(
             "Only a TestClock's group and UseInMemoryCoreEngine record effects. Give other groups a sink.")
         : []);
+
+    void ITestedMachine.BeginTest() => _journal ??= [];
 
     /// <summary>Emits a copy of the payload, which is delivered if Apply returns.</summary>
     /// <param name="key">Effects with equal keys are delivered in order. Null counts as the empty key.</param>
@@ -192,7 +198,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         {
             (_limits, _acceptsAll) = (limits, DecidesBeforeApply && !CanRollBack);
             TReply reply = Apply(command.Value, context);
-            Backlog.Store(context, CollectionsMarshal.AsSpan(_emitted));
+            Store(context);
             return reply;
         }
         catch (CommandRejectedException)
@@ -216,7 +222,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// </summary>
     private protected void UseRows(RowSchema schema) => RowState = new(this, schema)
     {
-        Effects = new TransactionalBacklog(this, _configured, backlog => base.State = new(State, backlog)),
+        Effects = new TransactionalBacklog(this, _configured, Record, backlog => base.State = new(State, backlog)),
     };
 
     /// <summary>A transactional class calls it at the leader. Its replies are never the dispatcher's.</summary>
@@ -229,7 +235,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         {
             (_limits, _acceptsAll) = (_configured, true);
             base.Raise(rise);
-            Backlog.Store(rise.Context, CollectionsMarshal.AsSpan(_emitted));
+            Store(rise.Context);
         }
         finally
         {
@@ -240,7 +246,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
 
     private protected override void RecordInitialState()
     {
-        if (!WasOpenedInGroup && Backlog.Journal is { IsEmpty: false })
+        if (!WasOpenedInGroup && _journal is { IsEmpty: false })
         {
             throw new ArgumentException(
                 "The state machine has emitted effects in its constructor or in a direct call, and no group would "
@@ -248,6 +254,20 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         }
 
         base.RecordInitialState();
+    }
+
+    private void Store(CommandContext context)
+    {
+        Backlog.Store(context, CollectionsMarshal.AsSpan(_emitted));
+        Record(_emitted);
+    }
+
+    private void Record(List<Effect> effects)
+    {
+        if (_journal is not null)
+        {
+            effects.ForEach(_journal.Enqueue);
+        }
     }
 
     /// <summary>A unit test has called a command on an instance without a group.</summary>
@@ -259,7 +279,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         }
 
         (key is null && RowState is not null ? OutboxRefusal.MissingKey : default).EnsureSuccess();
-        (Backlog.Journal ??= []).Enqueue(new(Effect.WellFormed(key ?? ""), payload.ToArray()));
+        (_journal ??= []).Enqueue(new(Effect.WellFormed(key ?? ""), payload.ToArray()));
     }
 
     private static InvalidOperationException NoCommand() =>

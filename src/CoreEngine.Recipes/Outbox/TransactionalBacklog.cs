@@ -19,7 +19,10 @@ internal enum EffectsKind : byte
 }
 
 /// <summary>Connects a transactional class's backlog to its rows.</summary>
-internal sealed class TransactionalBacklog(IOutboxMachine machine, OutboxLimits limits, Action<EffectBacklog> replace)
+/// <param name="record">Is shown the effects that have been stored.</param>
+/// <param name="replace">Gives the machine another backlog.</param>
+internal sealed class TransactionalBacklog(
+    IOutboxMachine machine, OutboxLimits limits, Action<List<Effect>> record, Action<EffectBacklog> replace)
     : IRowEffects
 {
     /// <summary>Makes the backlog and <see cref="Applied"/> change together, so that no effect counts twice.</summary>
@@ -66,6 +69,8 @@ internal sealed class TransactionalBacklog(IOutboxMachine machine, OutboxLimits 
             Backlog.Store(ContextOf(entry), CollectionsMarshal.AsSpan(emitted), copies: false);
             Applied = basis + 1;
         }
+
+        record(emitted);
     }
 
     public IEffectDraft CreateDraft() => new EffectDraft(this);

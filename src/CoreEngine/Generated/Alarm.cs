@@ -48,7 +48,14 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private readonly SortedDictionary<string, string> _problems = new(StringComparer.Ordinal);
 
     /// <summary>The only place where alarms read the time of day.</summary>
-    internal DateTimeOffset Now => model.Time.GetUtcNow();
+    /// <remarks>A test's time may stand still, so what is due at its present millisecond must run.</remarks>
+    internal DateTimeOffset Now => TestTime is { } time
+        ? DateTimeOffset.FromUnixTimeMilliseconds(time.GetUtcNow().ToUnixTimeMilliseconds()) + Resolution
+        : Ambient.UtcNow;
+
+    /// <summary>Null for the real time. Only a transaction can take its time from elsewhere than the log.</summary>
+    private TimeProvider? TestTime =>
+        Rows is not null && runtime.Context.EngineOptions.TestTime is { } time && time != Ambient.Time ? time : null;
 
     private RowMachine? Rows => runtime.Sessions.Rows as RowMachine;
 
@@ -66,7 +73,16 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private static async ValueTask<Group> StartAsync(ValueTask<Group> opening, ReplicatedModel model)
     {
         Group group = await opening.ConfigureAwait(false);
-        _ = new AlarmClock(group.Runtime, model).RunAsync();
+        var clock = new AlarmClock(group.Runtime, model);
+        if (clock.TestTime is IAlarmStepper stepper)
+        {
+            stepper.Add(new(group, model, clock.Rows!));
+        }
+        else
+        {
+            _ = clock.RunAsync();
+        }
+
         return group;
     }
 
@@ -149,7 +165,7 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private TimeSpan? TimeLeft(AlarmAttempts attempts, DateTimeOffset? due, DateTimeOffset proposed)
     {
         TimeSpan? left = attempts.IsRepeat ? TimeSpan.Zero
-            : Paced(due, proposed) - Now + Lateness + Resolution;
+            : (TestTime is null ? Paced(due, proposed) : due) - Now + Lateness + Resolution;
         return attempts.Backoff is { } backoff && backoff > left ? backoff : left;
     }
 
@@ -176,7 +192,9 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
         using var wake = CancellationTokenSource.CreateLinkedTokenSource(lost);
         if (left is { } time)
         {
-            Ambient.CancelAfter(wake, new TimeSpan(long.Clamp(time.Ticks, 0, SleepMax.Ticks)) + Resolution);
+            // A test's time jumps without notice.
+            TimeSpan most = TestTime is null ? SleepMax : AlarmAttempts.BackoffMin;
+            Ambient.CancelAfter(wake, new TimeSpan(long.Clamp(time.Ticks, 0, most.Ticks)) + Resolution);
         }
 
         await Ambient.Delay(pause, wake.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

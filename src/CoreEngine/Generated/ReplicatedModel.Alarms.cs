@@ -1,25 +1,15 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using CoreEngine.IO;
 
 namespace CoreEngine.Generated;
 
 // The declarations of alarms: those of the class, and those of a table's rows.
 public sealed partial class ReplicatedModel
 {
-    private TimeProvider? _time;
-
     internal List<Alarm> Alarms { get; } = [];
 
     internal List<RowAlarm> RowAlarms { get; } = [];
-
-    /// <summary>Decides which alarms are due.</summary>
-    internal TimeProvider Time
-    {
-        get => _time ?? Ambient.Time;
-        set => _time = value;
-    }
 
     /// <summary>Declares a command that is proposed when a time has passed.</summary>
     public void AddAlarm<TArguments>(ReplicatedMethod<TArguments, ValueTuple> method, Func<DateTimeOffset?> due)

@@ -5,13 +5,6 @@ using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Generated;
 
-/// <summary>One run of an alarm. It does nothing unless it is due by its own timestamp.</summary>
-/// <param name="Label">Names the row, if the alarm has one.</param>
-/// <param name="Bind">Its result is valid until this thread binds the next call of that method.</param>
-internal sealed record AlarmCall(
-    string Name, string? Label, DateTimeOffset Due, Func<Invocation> Bind,
-    Func<Group, CancellationToken, ValueTask<CommandResult<ValueTuple>>> ProposeAsync);
-
 /// <summary>An alarm that each row of a table has. Keys and rows are as they are stored. Thread-safe.</summary>
 internal abstract class RowAlarm(string name, TableCodec table)
 {
@@ -23,8 +16,6 @@ internal abstract class RowAlarm(string name, TableCodec table)
     internal abstract long? DueOf(ReadOnlySpan<byte> row, in TablePlace place);
 
     internal abstract string Describe(ReadOnlySpan<byte> key);
-
-    internal abstract Invocation Bind(ReadOnlySpan<byte> key);
 
     internal abstract ValueTask<CommandResult<ValueTuple>> ProposeAsync(
         Group group, ReadOnlySpan<byte> key, CancellationToken token);
@@ -54,8 +45,6 @@ internal sealed class RowAlarm<TArguments, TKey, TRow>(
     }
 
     internal override string Describe(ReadOnlySpan<byte> key) => $"{Codec.ReadKey(key, out _)}";
-
-    internal override Invocation Bind(ReadOnlySpan<byte> key) => method.Bind(arguments(Codec.ReadKey(key, out _)));
 
     internal override ValueTask<CommandResult<ValueTuple>> ProposeAsync(
         Group group, ReadOnlySpan<byte> key, CancellationToken token) =>

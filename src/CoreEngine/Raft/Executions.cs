@@ -229,7 +229,8 @@ internal sealed class Executions(
         _queue.Peek(job.Calls, JobCallsMax);
         (job.Version, job.Failure) = (WantedVersion, _watchdog.Failure);
         _executor?.SetMembers(Deployment.FindReaders(), Deployment.Declared);
-        ulong stamp = (ulong)(core.Time.NowNs / 1_000_000) << 16;
+        long? testMs = group.Context.EngineOptions.TestTime?.GetUtcNow().ToUnixTimeMilliseconds();
+        ulong stamp = (ulong)long.Max(0, testMs ?? (core.Time.NowNs / 1_000_000)) << 16;
         _executor?.Advance(group.Suffix.LastIndex + 1, _term, stamp, ((Apply.ITypedMachine)group.Machine).Rules);
         for (int at = 0; at < job.Calls.Count && (_executor is not null || rows.HasTables); at++)
         {

@@ -5,7 +5,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Generated;
-using CoreEngine.Typed.Rows;
 using Xunit;
 
 namespace CoreEngine.Tests.Rows;
@@ -114,23 +113,6 @@ public sealed class RowAlarmTests
 
         Assert.InRange(_runs.Count, runsMin, runsMax);
         Assert.Matches(problem ?? "^$", string.Concat(plans.Group.Problems));
-    }
-
-    [SimulatedFact]
-    public async Task A_version_lists_its_due_calls_and_the_next_time()
-    {
-        await using RowCluster cluster = await StartAsync(1);
-        (Group group, DateTimeOffset start) = (cluster[1], Ambient.UtcNow);
-        _ = (await group.As<Subscriptions>().AddAsync("late", 1, "", 7200)).EnsureSuccess();
-        _ = (await group.As<Subscriptions>().AddAsync("soon", 2, "", 3600)).EnsureSuccess();
-        var machine = (RowMachine)group.Runtime.Sessions.Rows!;
-        RowVersion rows = (await RowQueries.CaptureAsync(group, machine, default, default)).Value!;
-
-        var (calls, next) = DueAlarms.In(ReplicatedModel.Of(group)!, machine, rows, start.AddMinutes(90));
-        Assert.Equal(["soon0", "soon1"], calls.Select(static it => it.Label));
-        Assert.InRange((next!.Value - start).TotalMinutes, 119, 121);
-        Assert.Equal(CommandStatus.Applied, (await calls[0].ProposeAsync(group, default)).Status);
-        Assert.Empty(_runs);
     }
 
     private Task<RowCluster> StartAsync(int replicas) =>

@@ -46,6 +46,12 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
 
     void IRowHost.Raise(int previousVersion, in CommandContext context) => OnVersionRaised(previousVersion, context);
 
+    bool IRowHost.TrySealAlone()
+    {
+        RecordInitialState();
+        return !WasOpenedInGroup;
+    }
+
     void IRowHost.Warn(string text) => LogWarning(text);
 
     /// <summary>Runs a command on this copy of a transactional class.</summary>

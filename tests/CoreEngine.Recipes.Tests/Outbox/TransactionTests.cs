@@ -107,6 +107,30 @@ public class TransactionTests
     }
 
     [SimulatedFact]
+    public async Task The_feed_gives_the_successful_commands_and_after_trimming_the_rows()
+    {
+        await using InMemoryCluster engines = await InMemoryCluster.StartAsync(1);
+        IGroup<Biller> billing = await OpenAsync(engines, new Biller());
+        _ = (await billing.BillAsync("a", 1, false)).EnsureSuccess();
+        Assert.Equal(CommandStatus.Rejected, (await billing.BillAsync("b", 1, true)).Status);
+        await using var dispatcher = new OutboxDispatcher(engines[1], billing.Group, Sink([]), OutboxCluster.Fast);
+        await UntilAsync(() => dispatcher.GetLocalStatus().PendingEffects == 0);
+
+        List<FeedItem> items = await billing.Group.ReadFeedAsync(follow: false).ToListAsync();
+        Assert.Equal(
+            ["a"],
+            items.Select(static item => OutboxFeed.TryGetCommand(item.Command, out ReadOnlyMemory<byte> command)
+                && Biller.Methods.Bill.TryRead(command.Span, out var call) ? call.Customer : null).OfType<string>());
+
+        Assert.True((await billing.Group.SnapshotAsync()).IsTaken);
+        await UntilAsync(() => billing.Group.Frontiers.Trimmed > 1);
+        await using IAsyncEnumerator<FeedItem> feed = billing.Group.ReadFeedAsync().GetAsyncEnumerator();
+        Assert.True(await feed.MoveNextAsync());
+        var state = (Biller)await OutboxFeed.ReadStateAsync(feed.Current.Snapshot!, static () => new Biller());
+        Assert.Equal((1, 0), (state.Count("a"), state.Count("b")));
+    }
+
+    [SimulatedFact]
     public async Task A_deterministic_outbox_keeps_its_effects_and_positions_when_it_moves()
     {
         await using InMemoryCluster engines = await InMemoryCluster.StartAsync();

@@ -19,5 +19,9 @@ internal interface IRowHost
     /// <summary>On a copy: calls OnVersionRaised.</summary>
     void Raise(int previousVersion, in CommandContext context);
 
+    /// <summary>Ends the instance's construction, unless a group has done so.</summary>
+    /// <returns>False if it belongs to a group.</returns>
+    bool TrySealAlone();
+
     void Warn(string text);
 }

@@ -225,6 +225,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <returns>False, and nothing is read, if the snapshot is that of a deterministic class.</returns>
     private async Task<bool> TryRestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
+        bool isAlone = host.TrySealAlone();
         RowSnapshot? snapshot = await RowSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
         RowVersion? rows = snapshot?.Rows;
         if (rows is not null)
@@ -249,6 +250,11 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         }
 
         EndBatch();
+        if (isAlone && rows is not null)
+        {
+            schema.Show(Capture());
+        }
+
         return snapshot is not null;
     }
 

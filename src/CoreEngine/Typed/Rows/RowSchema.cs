@@ -34,6 +34,9 @@ internal sealed class RowSchema
     /// </summary>
     internal RowTransaction? Direct { get; private set; }
 
+    /// <summary>Shows the snapshot that an instance without a group has read, as a feed's consumer does.</summary>
+    internal RowTransaction? Restored { get; private set; }
+
     /// <summary>The tables' rows at that time, with <see cref="Own"/> as their layout. Never changed.</summary>
     internal RowVersion Initial { get; private set; } = null!;
 
@@ -47,6 +50,7 @@ internal sealed class RowSchema
     /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
     internal void Seal(IFieldRow fields, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations)
     {
+        Restored = null;
         if (Direct is not { } direct)
         {
             return;
@@ -71,6 +75,8 @@ internal sealed class RowSchema
         (place = LayoutOf(rows).Tables[ordinal]).Tree < 0 ? Initial.Trees[RowVersion.FirstTable + ordinal]
         : place.Tree < rows.Trees.Count ? rows.Trees[place.Tree]
         : new();
+
+    internal void Show(RowVersion rows) => (Restored = new(this, isQuery: true)).Begin(rows);
 
     internal RowLayout LayoutOf(RowVersion rows) => rows.Layout ??= new(this, rows.Catalog);
 

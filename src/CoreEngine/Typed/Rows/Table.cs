@@ -74,7 +74,7 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
             RowSchema schema = _codec?.Schema ?? throw new InvalidOperationException(
                 "A Table must be a read-only field of a [Replicated] class, and be created in its initializer.");
             RowTransaction? transaction = RowTransaction.Current;
-            transaction = transaction?.Schema == schema ? transaction : schema.Direct;
+            transaction = transaction?.Schema == schema ? transaction : schema.Direct ?? schema.Restored;
             return (TableWork<TKey, TRow>?)transaction?.Open(_codec) ?? throw new InvalidOperationException(
                 $"The table '{_codec.Name}' can be used only in a command or a query of its group, on that call's "
                 + "thread. Copy the rows to a list before other threads use them.");

@@ -149,7 +149,8 @@ public sealed class EffectBacklog
             foreach (Effect effect in effects)
             {
                 var position = EffectPosition.Max(_next, new(context.Term, context.Index, 0));
-                var copy = new Effect(Effect.WellFormed(effect.Key), copies ? effect.Payload.ToArray() : effect.Payload);
+                ReadOnlyMemory<byte> payload = copies ? effect.Payload.ToArray() : effect.Payload;
+                var copy = new Effect(Effect.WellFormed(effect.Key), payload);
                 var stored = new StoredEffect(position, copy) { EmittedMs = emittedMs };
                 _pending.Add(stored);
                 _next = position.Successor;

@@ -26,7 +26,8 @@ public sealed record OutboxLimits
 
     /// <summary>A key that holds this percentage of <see cref="MaxEffects"/> or <see cref="MaxBytes"/> takes no further
     /// command, which leaves space for the other keys. From 1 to 100. The default, 100, sets no limit.</summary>
-    /// <remarks>A deterministic state machine with a mutable state must name each command's key in <c>KeyOf</c>.</remarks>
+    /// <remarks>A deterministic state machine with a mutable state must name each command's key in <c>KeyOf</c>.
+    /// </remarks>
     public int MaxKeyPercent { get; init; } = 100;
 
     internal static OutboxLimits Default { get; } = new();

@@ -158,7 +158,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         {
             Backlog.CheckKey(limits, key).EnsureSuccess();
         }
-        else if (_emittedBytes + payload.Length + ((long)_emitted.Count * Effect.OverheadBytes) >= OutboxLimits.BytesMax)
+        else if (_emittedBytes + payload.Length + (_emitted.Count * Effect.OverheadBytes) >= OutboxLimits.BytesMax)
         {
             throw new InvalidOperationException(
                 "One command has emitted 512 MiB of effects, which no backlog can take. Emit them in several commands, "

@@ -39,7 +39,8 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// default is false.</summary>
     public virtual bool InlineSafe => false;
 
-    ulong IStateMachine.StateDigest => (RowState is { Position: > 0 } rows ? rows.Position : RejectionDigest) ^ StateHash;
+    ulong IStateMachine.StateDigest =>
+        (RowState is { Position: > 0 } rows ? rows.Position : RejectionDigest) ^ StateHash;
 
     /// <summary>An optional hash of <see cref="State"/> for <see cref="IStateMachine.StateDigest"/>. Without it,
     /// replicas compare only which commands they rejected.</summary>

@@ -140,7 +140,8 @@ public class TransactionTests
         string first = Id(Pending(groups[1])[0]);
         for (uint replica = 1; replica <= 3; replica++)
         {
-            groups[replica] = await (await engines.RestartAsync(replica)).OpenGroupAsync("bills", new Notifier(), new());
+            Engine restarted = await engines.RestartAsync(replica);
+            groups[replica] = await restarted.OpenGroupAsync("bills", new Notifier(), new());
             await NotifyAsync(groups[replica]);
         }
 

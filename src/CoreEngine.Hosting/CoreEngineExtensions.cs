@@ -86,7 +86,7 @@ public static partial class CoreEngineExtensions
     /// <summary>For tests: runs the engine as a single Raft replica in memory, in place of the configured deployment.
     /// It opens no port, and <see cref="EngineOptions.Directory"/> is a new temporary directory that is deleted with
     /// the host. Call it before or after <see cref="AddCoreEngine"/>. A registered <see cref="TimeProvider"/>, such as
-    /// a <see cref="TestClock"/>, gives the time of transactions and their alarms.</summary>
+    /// an <see cref="InMemoryClock"/>, gives the time of transactions and their alarms.</summary>
     /// <param name="services">The host's services.</param>
     /// <param name="restoreFrom">A backup to start from, without its Data Protection keys. Null starts empty.</param>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]

@@ -33,7 +33,7 @@ internal static class ClockRules
 
     /// <summary>Where a test's time of day reaches transactions and alarms.</summary>
     private static readonly string[] TestTimePlaces =
-        ["src/CoreEngine/TestClock.cs", "src/CoreEngine/EngineOptions.cs", "src/CoreEngine/Generated/Alarm.cs"];
+        ["src/CoreEngine/InMemoryClock.cs", "src/CoreEngine/EngineOptions.cs", "src/CoreEngine/Generated/Alarm.cs"];
 
     /// <summary>No file of the engine itself names another clock.</summary>
     internal static IEnumerable<Finding> OneClock(SourceFile file)

@@ -125,7 +125,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// </exception>
     public IReadOnlyList<Effect> GetEmittedEffects() => _journal?.ToArray() ?? (WasOpenedInGroup
         ? throw new InvalidOperationException(
-            "Only a TestClock's group and UseInMemoryCoreEngine record effects. Give other groups a sink.")
+            "Only an InMemoryClock's group and UseInMemoryCoreEngine record effects. Give other groups a sink.")
         : []);
 
     void ITestedMachine.BeginTest() => _journal ??= [];

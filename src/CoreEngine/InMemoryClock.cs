@@ -12,7 +12,7 @@ namespace CoreEngine;
 /// replicated classes, except deterministic and SQLite ones.</summary>
 /// <remarks>Open a class with <see cref="OpenAsync"/>, or register the clock as the <see cref="TimeProvider"/> of a
 /// host with <c>UseInMemoryCoreEngine</c>. Timers, elapsed time and the engine's timeouts stay real.</remarks>
-public sealed class TestClock : TimeProvider, IAsyncDisposable, IAlarmStepper
+public sealed class InMemoryClock : TimeProvider, IAsyncDisposable, IAlarmStepper
 {
     private const int NamedFailuresMax = 10;
 
@@ -23,7 +23,7 @@ public sealed class TestClock : TimeProvider, IAsyncDisposable, IAlarmStepper
 
     /// <summary>Creates a clock that stands at a time.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The time is before 1970.</exception>
-    public TestClock(DateTimeOffset start)
+    public InMemoryClock(DateTimeOffset start)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(start, DateTimeOffset.UnixEpoch);
         _ticks = start.UtcTicks;

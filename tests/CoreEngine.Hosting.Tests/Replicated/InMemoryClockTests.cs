@@ -11,14 +11,14 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Replicated;
 
 // What an application's unit test does: move the time, run the alarms, and read the effects.
-public sealed partial class TestClockTests
+public sealed partial class InMemoryClockTests
 {
     private static readonly DateTimeOffset Start = new(2001, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     [Fact]
     public async Task Alarms_of_rows_and_of_the_class_run_in_order_at_their_own_times()
     {
-        await using var clock = new TestClock(Start);
+        await using var clock = new InMemoryClock(Start);
         IGroup<Plans> plans = await clock.OpenAsync(new Plans());
         Assert.Equal(Start, (await plans.SubscribeAsync("ten", 10)).Reply);
         _ = (await plans.SubscribeAsync("seven", 7)).EnsureSuccess();
@@ -34,7 +34,7 @@ public sealed partial class TestClockTests
     [Fact]
     public async Task A_failing_alarm_is_rolled_back_named_and_tried_again_while_the_others_run()
     {
-        await using var clock = new TestClock(Start);
+        await using var clock = new InMemoryClock(Start);
         IGroup<Plans> plans = await clock.OpenAsync(new Plans());
         foreach ((string name, int days) in new[] { ("broken", 1), ("stuck", 0), ("sound", 2) })
         {
@@ -54,7 +54,7 @@ public sealed partial class TestClockTests
     [Fact]
     public async Task A_deterministic_class_and_a_step_back_are_refused()
     {
-        await using var clock = new TestClock(Start);
+        await using var clock = new InMemoryClock(Start);
         _ = await Assert.ThrowsAsync<ArgumentException>("machine", () => clock.OpenAsync(new Logged()));
         _ = await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => clock.AdvanceAsync(TimeSpan.FromTicks(-1)));
     }
@@ -62,7 +62,7 @@ public sealed partial class TestClockTests
     [Fact]
     public async Task A_host_follows_a_registered_test_clock()
     {
-        await using var clock = new TestClock(Start);
+        await using var clock = new InMemoryClock(Start);
         using IHost host = await StartAsync(clock);
         IGroup<Plans> plans = host.Services.GetRequiredService<IGroup<Plans>>();
         _ = (await plans.SubscribeAsync("ann", 30)).EnsureSuccess();

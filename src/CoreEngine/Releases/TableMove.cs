@@ -55,29 +55,14 @@ internal sealed class TableMove(GroupRuntime runtime, IReleasedMachine machine, 
         if (_rows is { HasBegun: true })
         {
             Finish(_rows);
-            return;
         }
-
-        if (!_hasSecret && _rows is not null && (_rows.HasTables || IsForming(hasData)))
+        else if (!_hasSecret && _rows is not null && (_rows.HasTables || IsForming(hasData)))
         {
             AwaitSecret(_rows, isAnnounced);
-            return;
         }
-
-        uint laggard = _members.WithoutRows != 0 || !hasData ? _members.WithoutRows : _members.Unannounced;
-        _rows?.Laggard = _hasSecret ? laggard : null;
-        if (isAnnounced && TrySeal(_members.WithTables == 0 ? 0 : laggard))
+        else
         {
-            _group.SetProblem(
-                LogEvent.ReleaseChanged,
-                $"the group is moving to tables, and refuses commands until replica {laggard} also runs the release "
-                + "with tables. Finish the deployment, or remove that replica. To go back, deploy the former release");
-        }
-
-        if (_awaited != 0 && _rows is not { HasTables: true } && _coveredBytes != machine.CommandBytes)
-        {
-            _coveredBytes = machine.CommandBytes;
-            runtime.Snapshots.Request(null);
+            Await(_members.WithoutRows != 0 || !hasData ? _members.WithoutRows : _members.Unannounced, isAnnounced);
         }
     }
 
@@ -144,6 +129,24 @@ internal sealed class TableMove(GroupRuntime runtime, IReleasedMachine machine, 
                 $"this class needs feature level {FeatureLevels.Secrets}, so the group refuses commands. It "
                 + "enters that level once all its members are online with CoreEngine 0.7.0 or later. Start, upgrade "
                 + "or remove the others");
+        }
+    }
+
+    private void Await(uint laggard, bool isAnnounced)
+    {
+        _rows?.Laggard = _hasSecret ? laggard : null;
+        if (isAnnounced && TrySeal(_members.WithTables == 0 ? 0 : laggard))
+        {
+            _group.SetProblem(
+                LogEvent.ReleaseChanged,
+                $"the group is moving to tables, and refuses commands until replica {laggard} also runs the release "
+                + "with tables. Finish the deployment, or remove that replica. To go back, deploy the former release");
+        }
+
+        if (_awaited != 0 && _rows is not { HasTables: true } && _coveredBytes != machine.CommandBytes)
+        {
+            _coveredBytes = machine.CommandBytes;
+            runtime.Snapshots.Request(null);
         }
     }
 

@@ -44,17 +44,16 @@ internal sealed class TableImport<TKey, TRow>(TableCodec<TKey, TRow> table, Code
     private readonly ShapeTable _shapes = new(JsonUse.State) { IsExact = true };
     private Form _form;
 
+    private static bool HasNumbers => default(TKey) is int or long or uint or ulong;
+
+    private static bool HasFlags => typeof(TRow) == typeof(bool);
+
     internal override Shape Describe(JsonCursor value, Shape stored)
     {
         string? mark = ComparerMark.TryEnter(ref value, out string? name) ? name : null;
         RequireComparer(mark ?? stored.Comparer?.Name, stored);
         (Shape key, Shape row) = (keys.Describe(_shapes), rows.Describe(_shapes));
-        _form = value.Kind switch
-        {
-            JsonValueKind.Object or JsonValueKind.Null => Form.Members,
-            JsonValueKind.Array => value.NextItem() ? FormOf(value, stored, key, row) : Form.Pairs,
-            _ => throw Refusal("it is no collection. Give the table another name"),
-        };
+        _form = FormOf(value, stored, key, row);
         var pair = new Shape(Shape.Object);
         (pair.Members[Key], pair.Members[Value]) = (new(key, false, true), new(row, false, true));
         return new(_form == Form.Members ? Shape.Map : Shape.List)
@@ -124,17 +123,23 @@ internal sealed class TableImport<TKey, TRow>(TableCodec<TKey, TRow> table, Code
     }
 
     /// <summary>An application's own type may look like a pair.</summary>
-    private Form FormOf(JsonCursor item, Shape stored, Shape key, Shape row)
+    private static bool IsOwnPair(Shape stored, Shape key, Shape row) =>
+        (HasFlags && IsPair(key)) || (HasNumbers && IsPair(row) && stored.Kind != Shape.Set);
+
+    private Form FormOf(JsonCursor value, Shape stored, Shape key, Shape row) => value.Kind switch
     {
-        (bool counts, bool isFlag) = (default(TKey) is int or long or uint or ulong, typeof(TRow) == typeof(bool));
-        return IsPair(item) && !(isFlag && IsPair(key)) && !(counts && IsPair(row) && stored.Kind != Shape.Set)
-            ? Form.Pairs
-            : isFlag && !(counts && item.Kind is JsonValueKind.True or JsonValueKind.False) ? Form.Keys
-            : counts ? Form.Positions
-            : throw Refusal(
-                "its items have no keys. A set becomes a Table<T, bool>, and a list or a queue a Table<long, T>. For "
-                + "other keys, add a migration to StateMigrations that makes it a dictionary");
-    }
+        JsonValueKind.Object or JsonValueKind.Null => Form.Members,
+        JsonValueKind.Array =>
+            !value.NextItem() || (IsPair(value) && !IsOwnPair(stored, key, row)) ? Form.Pairs : FormOf(value.Kind),
+        _ => throw Refusal("it is no collection. Give the table another name"),
+    };
+
+    private Form FormOf(JsonValueKind item) =>
+        HasFlags && !(HasNumbers && item is JsonValueKind.True or JsonValueKind.False) ? Form.Keys
+        : HasNumbers ? Form.Positions
+        : throw Refusal(
+            "its items have no keys. A set becomes a Table<T, bool>, and a list or a queue a Table<long, T>. For "
+            + "other keys, add a migration to StateMigrations that makes it a dictionary");
 
     /// <summary>A table that ignores case says so itself, and is refused only if two keys merge.</summary>
     /// <param name="name">Null if the snapshot does not record it.</param>

@@ -74,8 +74,8 @@ public sealed partial class TableMoveTests : IDisposable
         await using (Engine engine = await Engine.OpenAsync(Options))
         {
             Group group = await engine.OpenGroupAsync("raffle", new Raffle(), new() { Group = 1 });
-            await SampleDirectory.UntilAsync(async () => (await group.As<Raffle>().PendingAsync()) is
-                { IsGranted: true, Value: 0 });
+            await SampleDirectory.UntilAsync(
+                async () => await group.As<Raffle>().PendingAsync() is { IsGranted: true, Value: 0 });
             await SampleCluster.SnapshotAsync(group);
         }
 

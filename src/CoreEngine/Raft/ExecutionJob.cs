@@ -6,6 +6,7 @@ using System.Runtime.CompilerServices;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
@@ -46,7 +47,7 @@ internal record struct PlannedCall(ReadOnlyMemory<byte> Proposal, CallPlan Plan)
 internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
 {
     /// <summary>The first results should not wait for all the others.</summary>
-    private const long SliceMs = 10;
+    private const long SliceNs = 10_000_000;
     private const int OutputBytes = 512 * 1024;
 
     private readonly CancellationTokenSource _abort = new();
@@ -145,13 +146,13 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
 
     private void Run()
     {
-        long endMs = Ambient.TickCount + SliceMs;
+        long endNs = MonotonicClock.Now() + SliceNs;
         Obstacle = Executor?.Prepare(Output) ?? default;
         RaiseError = !(Executor?.Version < Version) ? null
             : Obstacle.Code == RefusalCode.None ? Executor.Raise(Version, Output)
             : new CommandRefusedException(Obstacle, $"Replica {Obstacle.First} cannot read this release's state.");
         _ran = 0;
-        for (int at = 0; at < Calls.Count && !_isAbandoned && (at == 0 || MayFollow(at - 1, endMs)); _ran = ++at)
+        for (int at = 0; at < Calls.Count && !_isAbandoned && (at == 0 || MayFollow(at - 1, endNs)); _ran = ++at)
         {
             PlannedCall call = Calls[at];
             Refusal refusal = Obstacle.Code == RefusalCode.None || call.Plan == CallPlan.Pass ? Write(call) : Obstacle;
@@ -160,9 +161,9 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
     }
 
     /// <summary>A call that does not fit a member may go to the next leader, and must not be overtaken.</summary>
-    private bool MayFollow(int call, long endMs) => Obstacle.Code != RefusalCode.None
+    private bool MayFollow(int call, long endNs) => Obstacle.Code != RefusalCode.None
         || (Calls[call].Refusal.Code != RefusalCode.NotDeployed && Output.Length < OutputBytes
-            && Ambient.TickCount < endMs);
+            && MonotonicClock.Now() < endNs);
 
     private Refusal Write(in PlannedCall call)
     {

@@ -2,7 +2,7 @@ using System;
 using System.Buffers;
 using System.Linq;
 using CoreEngine.Apply;
-using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol;
@@ -16,7 +16,7 @@ namespace CoreEngine.Typed.Rows;
 /// entries is not appended. One thread at a time.</remarks>
 internal sealed class RowExecutor
 {
-    private const long WarningPauseMs = 1000;
+    private const long WarningPauseNs = 1_000_000_000;
 
     private readonly RowSchema _schema;
     private readonly IRowHost _host;
@@ -33,7 +33,7 @@ internal sealed class RowExecutor
     private (ulong Index, ulong Term, ulong Stamp) _next;
     private byte[]? _secret;
     private string[] _declared = [];
-    private long _warnAtMs;
+    private long _warnAtNs;
 
     /// <summary>Call it where the state machine may be entered.</summary>
     /// <inheritdoc cref="RowMachine.Capture" path="/exception"/>
@@ -263,9 +263,9 @@ internal sealed class RowExecutor
 
     private void Warn(string text, Exception? error = null)
     {
-        if (Ambient.TickCount >= _warnAtMs)
+        if (MonotonicClock.Now() >= _warnAtNs)
         {
-            _warnAtMs = Ambient.TickCount + WarningPauseMs;
+            _warnAtNs = MonotonicClock.Now() + WarningPauseNs;
             _host.Warn(error is null ? text : $"{text}: {error}");
         }
     }

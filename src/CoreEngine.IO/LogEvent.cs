@@ -41,6 +41,7 @@ internal enum LogEvent
     AlarmFailing = 2015,
     MigrationFailed = 2016,
     CommandStuck = 2017,
+    RowCostly = 2019,
     FaultToleranceLost = 2020,
     ClockSkewed = 2021,
     MemberNotVoting = 2022,

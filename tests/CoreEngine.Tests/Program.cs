@@ -22,6 +22,8 @@ internal static class Program
         [nameof(IdleGroupTests.MeasureAsync)] => string.Join(',', await IdleGroupTests.MeasureAsync()),
         [nameof(WrongClockTests), .. var words] => await WrongClockTests.ServeAsync(words),
         [nameof(Sqlite.SqlDeploymentTests), string root] => await Sqlite.SqlDeploymentTests.RunAsync(root),
+        [nameof(Rows.UnrulyCommandTests), string part, string data] =>
+            await Rows.UnrulyCommandTests.RunAsync(part, data),
         _ => throw new ArgumentException("There is no such measurement. Run the tests with dotnet test.", nameof(args)),
     });
 }

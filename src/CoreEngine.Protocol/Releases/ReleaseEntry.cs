@@ -128,6 +128,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
 internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Shape)
 {
     internal const int ShapeBytesMax = 128 * 1024;
+    internal const int RowsBytesMax = 2 * ShapeBytesMax;
 
     /// <summary>The upper half of <see cref="Build"/> after 0.3.0, which has a hash there. That release ignores an
     /// announcement with another field, but keeps this one in its ledger and snapshots.</summary>
@@ -160,7 +161,7 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
         BinaryPrimitives.ReadUInt64LittleEndian(reader.Fixed(sizeof(ulong))),
         reader.Bytes(ShapeBytesMax).ToArray())
     {
-        Rows = hasRows ?? !reader.IsComplete ? reader.Bytes(2 * ShapeBytesMax).ToArray() : [],
+        Rows = hasRows ?? !reader.IsComplete ? reader.Bytes(RowsBytesMax).ToArray() : [],
     };
 
     internal Release WithSecrets() =>

@@ -26,6 +26,9 @@ internal struct LogTime
     /// <summary>Nanoseconds since 1970.</summary>
     internal long NowNs { get; private set; }
 
+    /// <summary>The newest timestamp before this turn. It can be somewhat ahead of <see cref="NowNs"/>.</summary>
+    internal readonly ulong LastStamp => _lastStamp;
+
     /// <summary>When time last jumped forward, by the monotonic clock; 0 if it never has.</summary>
     internal long JumpedAtNs { get; private set; }
 

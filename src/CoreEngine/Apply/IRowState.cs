@@ -6,4 +6,8 @@ internal interface IRowState : IOffloadingMachine
 {
     /// <summary>How many transactions have been applied.</summary>
     ulong Position { get; }
+
+    /// <summary>The first transaction has been applied in part. A snapshot could still have a deterministic class's
+    /// format, which has no place for the parts.</summary>
+    bool IsBeginning { get; }
 }

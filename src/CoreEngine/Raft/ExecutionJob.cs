@@ -10,6 +10,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Releases;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Rows;
 
@@ -44,7 +45,7 @@ internal record struct PlannedCall(ReadOnlyMemory<byte> Proposal, CallPlan Plan)
 
 /// <summary>Runs a few milliseconds of calls on a worker. It is reused, unless it was given up.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "a worker may use the source for as long as the process lives")]
-internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
+internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThreadPoolWorkItem
 {
     /// <summary>The first results should not wait for all the others.</summary>
     private const long SliceNs = 10_000_000;
@@ -117,6 +118,7 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
 
     public void Execute()
     {
+        marker.Hold();
         try
         {
             if (RuntimeFeature.IsDynamicCodeSupported && !Ambient.IsSimulated)
@@ -138,6 +140,7 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
             Error = error;
         }
 
+        marker.Release();
         group.Shard.Calls.End(this);
         _isRunning = false;
         group.Control.Signal();
@@ -149,7 +152,7 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
         long endNs = MonotonicClock.Now() + SliceNs;
         Obstacle = Executor?.Prepare(Output) ?? default;
         RaiseError = !(Executor?.Version < Version) ? null
-            : Obstacle.Code == RefusalCode.None ? Executor.Raise(Version, Output)
+            : Obstacle.Code == RefusalCode.None ? Raise()
             : new CommandRefusedException(Obstacle, $"Replica {Obstacle.First} cannot read this release's state.");
         _ran = 0;
         for (int at = 0; at < Calls.Count && !_isAbandoned && (at == 0 || MayFollow(at - 1, endNs)); _ran = ++at)
@@ -160,18 +163,31 @@ internal sealed class ExecutionJob(GroupContext group) : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>A call that does not fit a member may go to the next leader, and must not be overtaken.</summary>
+    private Exception? Raise()
+    {
+        Exception? error = marker.EnterRise(Version) ?? Executor!.Raise(Version, Output);
+        marker.Leave();
+        return error;
+    }
+
+    /// <summary>A call that does not fit a member may go to the next leader, and must not be overtaken. The watchdog
+    /// remembers one call, whose failure must be logged before another can cost the job.</summary>
     private bool MayFollow(int call, long endNs) => Obstacle.Code != RefusalCode.None
-        || (Calls[call].Refusal.Code != RefusalCode.NotDeployed && Output.Length < OutputBytes
-            && MonotonicClock.Now() < endNs);
+        || (Calls[call].Refusal.Code != RefusalCode.NotDeployed && Calls[call].Plan != CallPlan.Fail
+            && Output.Length < OutputBytes && MonotonicClock.Now() < endNs);
 
     private Refusal Write(in PlannedCall call)
     {
         _ = new ProposalReader(call.Proposal.Span).TryRead(out Proposal proposal);
         switch (call.Plan)
         {
+            case CallPlan.Run when marker.Enter(proposal.Payload[EntryIdentity.BytesOf(proposal.Kind)..]) is { } bar:
+                Executor!.Fail(proposal, bar, Output);
+                break;
             case CallPlan.Run:
-                return Executor!.Execute(proposal, Output);
+                Refusal refusal = Executor!.Execute(proposal, Output);
+                marker.Leave();
+                return refusal;
             case CallPlan.Refuse:
                 return call.Refusal;
             case CallPlan.Skip:

@@ -104,7 +104,7 @@ internal sealed class Executions(
             return _watchdog.Check(_job, isRunning) ? Restart() : !isRunning && Append(_job);
         }
 
-        _queue.Refuse(shard.Now, new(RefusalCode.QueueFull, (ulong)group.Slots.InUse));
+        RefuseOverdue();
         if (_executor is not null && shard.Now >= _activeNs + IdleNs)
         {
             (_executor, _job) = (null, null);
@@ -133,7 +133,7 @@ internal sealed class Executions(
             return false;
         }
 
-        Plan(_job ??= new(group.Context));
+        Plan(_job ??= new(group.Context, GroupReleases.Of(group)!.Calls!));
         (_hasJob, _done) = (true, default);
         _watchdog.Started();
         _job.Start();
@@ -149,6 +149,7 @@ internal sealed class Executions(
             _ = Restart();
         }
 
+        ReportCostlyRow();
         _ = TryStart();
         _ = GroupReleases.Of(group) is { Gate.IsOpen: false } && TurnAgain();
     }
@@ -165,10 +166,14 @@ internal sealed class Executions(
         _watchdog.Forget();
     }
 
+    /// <summary>The leader must write a transaction of its own. It may be among the entries that are not applied yet,
+    /// and until they are, one empty job would follow another.</summary>
+    private bool IsOwed => group.Frontiers.Applied >= _lastIndex && _watchdog.MayPrepare
+        && (rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion : rows.Laggard == 0);
+
     private int WantedVersion => _watchdog.MayPrepare ? rows.WantedVersion : 0;
 
-    private bool HasWork() => !_queue.IsEmpty || (_watchdog.MayPrepare
-        && (rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion : rows.Laggard == 0));
+    private bool HasWork() => !_queue.IsEmpty || IsOwed;
 
     private bool IsReadable() => group.Applier is { IsIdle: true, HasMore: false } && !group.Snapshots.HoldsApply
         && group.Fault is null;
@@ -212,7 +217,7 @@ internal sealed class Executions(
         {
             try
             {
-                _executor = new(rows, group.Options.Group);
+                _executor = new(rows, group.Options.Group, bytes => new Group(group).ChargeMemory(bytes));
             }
             catch (Typed.Codecs.UnserializableException error)
             {
@@ -223,14 +228,19 @@ internal sealed class Executions(
         return _executor is not null || (!_queue.IsEmpty && (rows.HasTables ? rows.Laggard > 0 : rows.Laggard >= 0));
     }
 
+    /// <summary>Their callers have given up. Under overload, the leader would otherwise run only such calls.</summary>
+    private void RefuseOverdue() => _queue.Refuse(shard.Now, new(RefusalCode.QueueFull, (ulong)group.Slots.InUse));
+
     private void Plan(ExecutionJob job)
     {
         job.Reset(_executor);
+        RefuseOverdue();
         _queue.Peek(job.Calls, JobCallsMax);
         (job.Version, job.Failure) = (WantedVersion, _watchdog.Failure);
         _executor?.SetMembers(Deployment.FindReaders(), Deployment.Declared);
         long? testMs = group.Context.EngineOptions.TestTime?.GetUtcNow().ToUnixTimeMilliseconds();
         ulong stamp = (ulong)long.Max(0, testMs ?? (core.Time.NowNs / 1_000_000)) << 16;
+        stamp = testMs is null ? ulong.Max(stamp, core.Time.LastStamp + 1) : stamp;
         _executor?.Advance(group.Suffix.LastIndex + 1, _term, stamp, ((Apply.ITypedMachine)group.Machine).Rules);
         for (int at = 0; at < job.Calls.Count && (_executor is not null || rows.HasTables); at++)
         {
@@ -280,6 +290,18 @@ internal sealed class Executions(
     {
         _ = new ProposalReader(call.Proposal.Span).TryRead(out Proposal proposal);
         _forecast.Appended(EntryIdentity.Read(proposal.Kind, proposal.Payload), index);
+    }
+
+    private void ReportCostlyRow()
+    {
+        if (rows.FindCostlyRow() is { } problem)
+        {
+            group.Context.SetProblem(IO.LogEvent.RowCostly, problem);
+        }
+        else if (!group.Context.Problems.IsEmpty)
+        {
+            group.Context.ClearProblem(IO.LogEvent.RowCostly);
+        }
     }
 
     private bool TurnAgain()

@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.IO.MemoryMappedFiles;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Threading;
 using CoreEngine.Context;
@@ -15,7 +16,7 @@ namespace CoreEngine.Releases;
 [StructLayout(LayoutKind.Sequential, Size = Bytes)]
 internal struct MarkerPage
 {
-    internal const int Bytes = 128;
+    internal const int Bytes = 256;
 
     /// <summary>The entry that the state machine has entered; 0 between batches and after an orderly stop.</summary>
     internal ulong Index;
@@ -42,6 +43,34 @@ internal struct MarkerPage
 
     /// <summary>1 if every member can skip an entry together with those behind it.</summary>
     internal ulong SkipsRest;
+    internal CallPage Call;
+}
+
+/// <summary>The part of a <see cref="MarkerPage"/> that belongs to <see cref="CallMarker"/>.</summary>
+[StructLayout(LayoutKind.Sequential)]
+internal struct CallPage
+{
+    internal const int NameBytesMax = 63;
+
+    /// <summary>The hash of the command that the leader is running, or 0.</summary>
+    internal ulong Running;
+
+    /// <summary>The commands in which the last processes have ended, newest first. 0 is none.</summary>
+    internal Hashes Ends;
+    internal NameBytes Name;
+    internal byte NameLength;
+
+    [InlineArray(8)]
+    internal struct Hashes
+    {
+        private ulong _first;
+    }
+
+    [InlineArray(NameBytesMax)]
+    internal struct NameBytes
+    {
+        private byte _first;
+    }
 }
 
 /// <summary>What a replica without a data directory keeps of a typed group across its restarts.</summary>
@@ -69,6 +98,7 @@ internal sealed unsafe class CommandMarker
     /// </summary>
     private volatile MarkerPage* _mapped;
     private volatile CommandNotes _notes;
+    private int _holders;
 
     /// <param name="notes">Used if there is no file.</param>
     internal CommandMarker(GroupContext group, bool hasDirectory, CommandNotes notes, ulong build)
@@ -83,7 +113,8 @@ internal sealed unsafe class CommandMarker
         ulong start = _view is null ? 1 : SystemStart;
         page = page.AppliedCheck == ~page.Applied ? page : default;
         bool isRebooted = page.SystemStart != start;
-        if (page.Index != 0 && !isRebooted && page.Build == build)
+        FollowsSameBuild = !isRebooted && page.Build == build;
+        if (page.Index != 0 && FollowsSameBuild)
         {
             (page.Ends, page.EndedIn) = (page.EndedIn == page.Index ? ulong.Min(page.Ends, 8) + 1 : 1, page.Index);
             Interrupted = (page.Index, page.Stamp, page.Ends);
@@ -99,6 +130,9 @@ internal sealed unsafe class CommandMarker
 
     /// <summary>The entry in which the last process ended, and how often in a row one has; default if none.</summary>
     internal (ulong Index, ulong Stamp, ulong Ends) Interrupted { get; }
+
+    /// <summary>The page is as the last process has left it, and that had the same code.</summary>
+    internal bool FollowsSameBuild { get; }
 
     /// <summary>An earlier start has applied every entry up to this index.</summary>
     internal ulong AppliedBefore { get; }
@@ -131,6 +165,17 @@ internal sealed unsafe class CommandMarker
         }
     }
 
+    /// <summary>Any thread: keeps the page mapped until <see cref="Release"/>.</summary>
+    internal void Hold()
+    {
+        lock (_lock)
+        {
+            _ = Interlocked.Increment(ref _holders);
+        }
+    }
+
+    internal void Release() => Interlocked.Decrement(ref _holders);
+
     internal void Enter(ulong index, ulong stamp)
     {
         ref MarkerPage page = ref Page;
@@ -155,10 +200,10 @@ internal sealed unsafe class CommandMarker
     {
         lock (_lock)
         {
-            Page.Index = 0;
+            (Page.Index, Page.Call.Running) = (0, 0);
             _notes = new() { Page = Page };
             _mapped = null;
-            if (!isInUse)
+            if (!isInUse && Volatile.Read(ref _holders) == 0)
             {
                 _view?.Dispose();
                 _view = null;
@@ -193,7 +238,7 @@ internal sealed unsafe class CommandMarker
             // An ordinary write allocates the block, and can report a full disk. A store cannot.
             using FileStream file = PrivateFiles.Create(path, FileMode.OpenOrCreate);
             Span<byte> bytes = stackalloc byte[MarkerPage.Bytes];
-            _ = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+            bytes[file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false)..].Clear();
             file.Position = 0;
             file.Write(bytes);
             file.SetLength(bytes.Length);

@@ -44,6 +44,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _version = machine.Version;
         _skipped = skipped;
         _faults = new CommandFaults(group, machine, skipped, Pause);
+        Calls = machine.Rows is null ? null : new(group, skipped.Marker);
         Gate = machine.Attach(
             text => group.Report(LogEvent.CommandFailed, text), _faults.Skips, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
@@ -76,6 +77,9 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     /// <summary>Any thread.</summary>
     internal CommandGate Gate { get; }
+
+    /// <summary>Null unless commands run only at the leader.</summary>
+    internal CallMarker? Calls { get; }
 
     /// <summary>Any thread: the replica has just started, and a higher version may follow at once.</summary>
     internal bool MayRaiseVersion => !Gate.IsOpen && _negotiation.Version > _machine.Rules.Version;

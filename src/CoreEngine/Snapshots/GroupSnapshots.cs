@@ -83,7 +83,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>The number of restored snapshots that came from another replica.</summary>
     internal long Installed { get; private set; }
 
-    private bool CanCapture => applier.IsIdle && group.Pause is null
+    private bool HasWholeState => group.Pause is null && applier.Sessions.Rows is not { IsBeginning: true };
+
+    private bool CanCapture => applier.IsIdle && HasWholeState
         && group.Frontiers.Applied <= group.Frontiers.Durable
         && group.CommitProof.Index >= group.Frontiers.Applied;
 
@@ -91,7 +93,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private bool IsStaggered => IsCaptureSlow && Signed?.Agreement is null;
 
     private bool MaySchedule =>
-        !IsDue && !_isUnsupported && _taking is null && _restoring is null && group.Pause is null;
+        !IsDue && !_isUnsupported && _taking is null && _restoring is null && HasWholeState;
 
     /// <summary>When the group's snapshots next need a turn.</summary>
     internal long Deadline => long.Min(
@@ -176,7 +178,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     {
         _isRequested |= !_isUnsupported && !TrimRule.TryTrimLost(shard, group);
         TrimRule.TrimReleased(shard, group, Transfer, Retention, ref _isTrimHeld);
-        IsDue = group.Pause is null && IsWanted();
+        IsDue = HasWholeState && IsWanted();
         bool any = Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
         if (ReclaimIndex > 0)
         {

@@ -17,6 +17,8 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IRowHost
 
     IRowState? ITypedMachine.Rows => RowState;
 
+    bool IRowHost.MayHaveGrown => _lastCall is not null && MayGrow(_lastCall);
+
     /// <summary>Null unless the commands run only at the leader.</summary>
     internal RowMachine? RowState { get; private protected set; }
 

@@ -1,6 +1,7 @@
 // Goal: a command or query that does not return holds up nobody else for long.
 // Method: real threads, which the class's hook blocks. Nothing depends on how long a step takes.
 using System;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using Xunit;
@@ -37,6 +38,27 @@ public sealed class BlockedCallTests
         _ = (await next).EnsureSuccess();
         Assert.Equal(["ann", "house"], (await bank.BalancesAsync()).Value!.Keys);
         await ended.Task.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_call_whose_timeout_passes_in_the_queue_never_runs()
+    {
+        using var release = new ManualResetEventSlim();
+        await using RowCluster cluster = await RowCluster.StartAsync(
+            () => new Bank(to => _ = to == "endless" && release.Wait(TimeSpan.FromMinutes(1))),
+            replicas: 1,
+            static options => options with { ProposalTimeout = TimeSpan.FromSeconds(1) });
+        IGroup<Bank> bank = cluster[1].As<Bank>();
+        await UntilAsync(async () => (await bank.TellAsync()).Status == CommandStatus.Applied);
+
+        // Each endless call takes half of the timeout.
+        string[] payees = ["endless", "endless", "endless", "endless", "late"];
+        CommandResult<Guid>[] results =
+            await Task.WhenAll(payees.Select(to => bank.TransferAsync("house", to, 1).AsTask()));
+        await UntilAsync(async () => (await bank.TellAsync()).Status == CommandStatus.Applied);
+        release.Set();
+        Assert.Equal(results[^1].Status == CommandStatus.Applied, (await bank.BalancesAsync()).Value!.Count == 2);
     }
 
     [Fact]

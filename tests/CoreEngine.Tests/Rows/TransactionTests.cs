@@ -113,6 +113,19 @@ public sealed class TransactionTests
     }
 
     [SimulatedFact]
+    public async Task A_command_is_later_than_all_that_were_acknowledged_before_it()
+    {
+        // Each part has a stamp, which takes the log ahead of the clock, as a former leader's faster clock would.
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Bank(), replicas: 1);
+        IGroup<Bank> bank = cluster[1].As<Bank>();
+        for (int round = 0; round < 3; round++)
+        {
+            ulong before = (await bank.ImportAsync(6000, clears: true, fails: false)).Receipt.Stamp;
+            Assert.InRange((await bank.TellAsync()).Reply.Stamp, before + 1, ulong.MaxValue);
+        }
+    }
+
+    [SimulatedFact]
     public async Task A_query_changes_nothing()
     {
         await using RowCluster cluster = await RowCluster.StartAsync(static () => new Bank(), replicas: 1);

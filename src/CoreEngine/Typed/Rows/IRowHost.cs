@@ -6,6 +6,9 @@ namespace CoreEngine.Typed.Rows;
 /// <summary>The instance of a transactional class that was given to the engine. Any thread.</summary>
 internal interface IRowHost
 {
+    /// <summary>On a copy: whether a full memory budget refuses its last command.</summary>
+    bool MayHaveGrown { get; }
+
     /// <summary>Returns a shallow copy, on which commands or a query can run beside those on other copies.</summary>
     IRowHost Copy(int applicationVersion);
 

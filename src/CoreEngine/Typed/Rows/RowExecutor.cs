@@ -18,12 +18,17 @@ internal sealed class RowExecutor
 {
     private const long WarningPauseNs = 1_000_000_000;
 
+    /// <summary>The proposer has charged the command's size to the memory budget, which is near enough up to here.
+    /// </summary>
+    private const int UnchargedBytesMax = 4096;
+
     private readonly RowSchema _schema;
     private readonly IRowHost _host;
     private readonly IRowEffects? _outbox;
     private readonly RowVersion _rows;
     private readonly RowTransaction _transaction;
     private readonly ulong _group;
+    private readonly Func<int, Refusal> _chargeMemory;
     private readonly CommandRandom _random = new();
     private readonly DecompressedCommands _commands = new();
     private readonly ArrayBufferWriter<byte> _reply = new();
@@ -37,8 +42,9 @@ internal sealed class RowExecutor
 
     /// <summary>Call it where the state machine may be entered.</summary>
     /// <inheritdoc cref="RowMachine.Capture" path="/exception"/>
-    internal RowExecutor(RowMachine machine, ulong group)
+    internal RowExecutor(RowMachine machine, ulong group, Func<int, Refusal> chargeMemory)
     {
+        _chargeMemory = chargeMemory;
         (_schema, _host, _group, _hasParts) = (machine.Schema, machine.Host, group, machine.HasParts);
         _rows = machine.Capture().Fork();
         _outbox = machine.Effects;
@@ -217,6 +223,12 @@ internal sealed class RowExecutor
         BeginChanges(_reply.WrittenSpan);
         RowEffects.Write(_changes, _transaction.Effects is { } effects ? effects.Write(mayRefuse) : []);
         _transaction.WriteTables(_changes);
+        if (_changes.Length > UnchargedBytesMax && _instance.MayHaveGrown
+            && _chargeMemory(_changes.Length) is { Code: RefusalCode.MemoryFull } full)
+        {
+            throw new CommandRefusedException(full, $"it changes {_changes.Length} bytes, and {full.Statement}");
+        }
+
         if (_schema.Fields.IsUnchanged(fields, _instance))
         {
             return;

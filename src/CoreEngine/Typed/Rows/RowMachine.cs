@@ -40,6 +40,8 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     public ulong Position => _rows.Position;
 
+    public bool IsBeginning => Position == 0 && HasParts;
+
     /// <summary>Commands from before the first transaction run on every replica. A backlog has a lock, which
     /// its readers hold during scans.</summary>
     public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields || _isChecking || Effects is not null;
@@ -176,6 +178,14 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
             (_imported, schema.Imported, Former) = (null, null, null);
             _version = _rows.Catalog.Version;
         }
+    }
+
+    /// <inheritdoc cref="CostlyRow.Describe"/>
+    internal string? FindCostlyRow()
+    {
+        string? problem = _rows.Costly?.Describe(schema, _rows);
+        _rows.Costly = problem is null ? null : _rows.Costly;
+        return problem;
     }
 
     /// <summary>Any thread: runs a function on a private copy of the instance, which shows one version.</summary>

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Text.Json.Nodes;
+using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Typed.Rows;
@@ -67,7 +68,12 @@ internal sealed class RowSchema
 
         _ = direct.Rows.Tree(RowVersion.FirstTable + Tables.Count - 1);
         (Initial, Direct, Fields, Migrations) = (direct.Rows, null, fields, migrations);
-        _ = Own;
+        if (Own.ToBytes().Length is > Release.RowsBytesMax and int bytes)
+        {
+            throw new ArgumentException(
+                $"The class's stored types and initial values take {bytes} bytes to describe, and a replica can "
+                + $"announce {Release.RowsBytesMax}. Make a large initial value static, or assign it in a command.");
+        }
     }
 
     /// <summary>A table's rows in a version that nobody changes.</summary>

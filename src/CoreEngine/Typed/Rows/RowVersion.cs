@@ -34,6 +34,9 @@ internal sealed class RowVersion
     /// <summary>A cache: the decoded row of the fields, which nobody changes.</summary>
     internal object? Fields { get; set; }
 
+    /// <summary>A row that was costly when it was written. A fork does not inherit it.</summary>
+    internal CostlyRow? Costly { get; set; }
+
     /// <summary>Adds empty trees as needed, so only an owner may ask for one beyond <see cref="Trees"/>.</summary>
     internal RowTree Tree(int id)
     {
@@ -78,6 +81,7 @@ internal sealed class RowVersion
                     break;
                 default:
                     tree.Put(key, value, (int)before, (int)after);
+                    Costly ??= before + after + (ulong)value.Length > CostlyRow.BytesMin ? new(id, [.. key]) : null;
                     break;
             }
 

@@ -37,6 +37,9 @@ internal abstract class TableCodec(RowSchema schema, string name, bool ignoresCa
     internal abstract TableWork CreateWork(RowTransaction transaction);
 
     internal abstract TableImport CreateImport();
+
+    /// <summary>A stored key as JSON. It runs none of the application's code.</summary>
+    internal abstract string DescribeKey(ReadOnlySpan<byte> stored);
 }
 
 internal sealed class TableCodec<TKey, TRow>(
@@ -70,6 +73,21 @@ internal sealed class TableCodec<TKey, TRow>(
     internal override TableWork CreateWork(RowTransaction transaction) => new TableWork<TKey, TRow>(this, transaction);
 
     internal override TableImport CreateImport() => new TableImport<TKey, TRow>(this, keys, rows);
+
+    internal override string DescribeKey(ReadOnlySpan<byte> stored)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        try
+        {
+            JsonSink.WriteRow(json, keys, ReadKey(stored, out _), _label, new(ReferenceEqualityComparer.Instance));
+            return System.Text.Encoding.UTF8.GetString(json.WrittenSpan);
+        }
+        catch (UnserializableException)
+        {
+            // A key may have half a surrogate pair, which JSON cannot.
+            return $"0x{Convert.ToHexString(stored)}";
+        }
+    }
 
     internal void WriteKey(KeyWriter writer, TKey key)
     {

@@ -44,7 +44,8 @@ public sealed record MachineSimulation<TMachine>
     /// <summary>Runs every seed, or until one fails.</summary>
     /// <returns>What was run, and the lowest failed seed if any. The same seeds give the same report.</returns>
     /// <exception cref="ArgumentOutOfRangeException">Seeds, jobs or faults are not positive.</exception>
-    /// <exception cref="AggregateException"><see cref="Machine"/> or <see cref="Command"/> threw.</exception>
+    /// <exception cref="AggregateException"><see cref="Machine"/> or <see cref="Command"/> threw, or the state machine
+    /// is a replicated class that is not deterministic. <see cref="HostSimulation"/> takes those.</exception>
     public SimulationReport Run()
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(Seeds);
@@ -73,11 +74,18 @@ public sealed record MachineSimulation<TMachine>
         return SimulationReport.Of(results);
     }
 
+    /// <summary>Here every replica would run each command, which tests nothing that such a class does in a group.
+    /// </summary>
+    private static TMachine RequireDeterministic(TMachine machine) =>
+        machine is not Apply.ITypedMachine { Rows: not null } ? machine : throw new NotSupportedException(
+            $"{typeof(TMachine).Name} runs its commands at the leader, and MachineSimulation runs them on every "
+            + "replica. Use HostSimulation, or mark the class with [Replicated(Deterministic = true)].");
+
     private SeedResult RunSeed(ulong seed, SimulationMemory memory) => Simulator.Run(new SimulatorOptions
     {
         Seed = seed,
         FaultsNs = Faults.Ticks * 100,
-        Machine = () => new Hosting.HostedMachine<TMachine>(Machine(), Invariant),
+        Machine = () => new Hosting.HostedMachine<TMachine>(RequireDeterministic(Machine()), Invariant),
         Command = Command,
         Memory = memory,
     });

@@ -91,6 +91,8 @@ public sealed class FarmConformance
     }
 }
 
+public sealed class TableConformance() : ConformanceTests(Parts.Tables);
+
 public sealed class RangeConformance() : ConformanceTests(Parts.Store);
 
 [RealTime]

@@ -34,6 +34,7 @@ internal sealed partial class HostedDeployment : IDeployment
     private readonly ConcurrentDictionary<int, Machine> _running = new();
     private readonly ConcurrentDictionary<int, IGroup<Numbers>> _tenants = new();
     private readonly OutsideParts _outside = new();
+    private readonly TablesPart _tables = new();
     private readonly RemotePart? _remote;
     private int _jobs;
 
@@ -168,6 +169,8 @@ internal sealed partial class HostedDeployment : IDeployment
                 return true;
             case Parts.Farm:
                 return await FarmPart.WriteAsync(Hosts[id], number, token);
+            case Parts.Tables:
+                return await _tables.WriteAsync(Hosts.Group<Vouchers>(id), number, token);
             case Parts.Remote:
                 return await _remote!.WriteAsync(number, token);
             case Parts.Rooms:
@@ -201,6 +204,8 @@ internal sealed partial class HostedDeployment : IDeployment
             case Parts.Farm:
                 return await FindAsync(
                     numbers, async it => await FarmPart.HasAsync(Hosts[id], it, it > LastUncached, token) ? [] : null);
+            case Parts.Tables:
+                return await _tables.ReadAsync(Hosts.Group<Vouchers>(id), token);
             case Parts.Remote:
                 return await _remote!.ReadAsync(Hosts.Group<Marks>(id), token);
             case Parts.Rooms:
@@ -329,6 +334,7 @@ internal sealed partial class HostedDeployment : IDeployment
                 Parts.Locks => engine.AddLocks(),
                 Parts.Outbox => engine.AddOutbox<OutsideParts.Emitter>("outbox", _ => _outside),
                 Parts.Job => engine.AddLeaderService<Job>(),
+                Parts.Tables => engine.AddGroup<Vouchers>("vouchers"),
                 Parts.Remote => _remote!.Add(engine),
                 _ => engine,
             };

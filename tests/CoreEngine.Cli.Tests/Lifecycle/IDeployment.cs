@@ -42,6 +42,9 @@ public enum Parts
 
     /// <summary>Named documents that are written and deleted with the default copies.</summary>
     Catalog = 8192,
+
+    /// <summary>A transactional class whose commands are not deterministic, and throw after writes.</summary>
+    Tables = 16384,
 }
 
 /// <summary>How a replica ends. In real time, all are a kill.</summary>

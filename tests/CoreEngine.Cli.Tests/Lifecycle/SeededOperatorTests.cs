@@ -116,17 +116,17 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     }
 
     /// <summary>The servers are processes, so they need real time.</summary>
-    private static IDeployment DrawDeployment(Random random) => random.Next(12) switch
+    private static IDeployment DrawDeployment(Random random, Parts more) => random.Next(12) switch
     {
         < 3 when !Ambient.IsSimulated => new ServerDeployment(),
-        3 => new HostedDeployment(Parts.All | Parts.Remote | Parts.Catalog),
-        _ => new HostedDeployment(DrawParts(random)),
+        3 => new HostedDeployment(Parts.All | Parts.Remote | Parts.Catalog | more),
+        _ => new HostedDeployment(DrawParts(random) | more),
     };
 
     /// <summary>A step costs in proportion to the groups, so most sites have few. Parts that the application opens
     /// on demand have more states than the others, and are drawn more often.</summary>
     private static Parts DrawParts(Random random) => Enum.GetValues<Parts>()
-        .Where(part => part != Parts.All && random.Next(OddsOf(part)) == 0)
+        .Where(part => part is not (Parts.All or Parts.Tables) && random.Next(OddsOf(part)) == 0)
         .DefaultIfEmpty(Parts.Group).Aggregate(static (all, part) => all | part);
 
     private static int OddsOf(Parts part) =>
@@ -143,7 +143,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     {
         // The first numbers of consecutive seeds would be alike.
         var random = new Random(unchecked((int)new Model.Prng((ulong)seed).Next()));
-        await using var site = new Site(DrawDeployment(random));
+        await using var site = new Site(DrawDeployment(random, seed % 2 == 0 ? Parts.Tables : default));
         await OperateAsync(site, random);
         Assert.True(site.Findings is [], site.Findings.FirstOrDefault());
     }

@@ -72,6 +72,14 @@ public sealed partial class MachineSimulationTests
     }
 
     [Fact]
+    public void ATransactionalClass_IsRefused_AndHostSimulationIsNamed()
+    {
+        var simulation = new MachineSimulation<Transactions.Books> { Machine = () => new(0), Command = _ => [] };
+        AggregateException error = Assert.Throws<AggregateException>(simulation.Run);
+        Assert.Contains("Use HostSimulation", error.InnerException!.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void AMachineThatThrows_IsFound_AndTheIndexIsNamed()
     {
         SimulationReport report = Simulation(static () => new Ledger { ThrowsAt = 7 }).Run();

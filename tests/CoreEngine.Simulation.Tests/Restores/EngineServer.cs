@@ -44,6 +44,9 @@ internal sealed class EngineServer
 
     internal bool Joins { get; init; }
 
+    /// <summary>Creates the state machine of its group, at each start.</summary>
+    internal Func<IStateMachine> CreateMachine { get; init; } = static () => new JournalMachine();
+
     /// <summary>The setting of its next start, or 0 if it has no layout.</summary>
     internal int Replicas { get; set; }
 
@@ -194,7 +197,7 @@ internal sealed class EngineServer
             Engine engine = process.Engine = await process.Opening;
             Incarnation = engine.Incarnation;
             GroupOptions journal = new() { QueueBytes = 64 * 1024, ProposalsMax = 256, Snapshots = Snapshots };
-            process.Journal = await engine.OpenGroupAsync("journal", new JournalMachine(), journal);
+            process.Journal = await engine.OpenGroupAsync("journal", CreateMachine(), journal);
             DocumentOptions document = new() { Number = 2, OpenTimeout = TimeSpan.FromHours(1), Snapshots = Snapshots };
             process.Document = _site.HasDocument ? await engine.OpenDocumentAsync("document", document) : null;
         }

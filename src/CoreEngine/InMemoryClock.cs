@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -35,6 +36,7 @@ public sealed class InMemoryClock : TimeProvider, IAsyncDisposable, IAlarmSteppe
     /// <summary>Runs a new instance of a replicated class in a real engine in memory, until the clock is disposed.
     /// </summary>
     /// <exception cref="ArgumentException">The class is deterministic or has a SQLite database.</exception>
+    [SuppressMessage("Reliability", "CA2000", Justification = "the clock disposes its engines")]
     public async Task<IGroup<TMachine>> OpenAsync<TMachine>(
         TMachine machine, CancellationToken cancellationToken = default)
         where TMachine : class, IStateMachine

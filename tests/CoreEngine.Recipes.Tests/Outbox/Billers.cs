@@ -1,6 +1,5 @@
 using System;
 using System.Linq;
-using CoreEngine.Generated;
 using CoreEngine.Recipes.Outbox;
 
 namespace CoreEngine.Recipes.Tests.Outbox;

@@ -4,7 +4,6 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Generated;
 using Xunit;
 
 namespace CoreEngine.Tests.Rows;

@@ -6,6 +6,7 @@ using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Commands;
+using CoreEngine.Cli.Inspection;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Locking;
 
@@ -39,6 +40,7 @@ internal static class Program
             BackupCommands.CreateBackup(),
             BackupCommands.CreateRestore(),
             FeedCommand.Create(),
+            RowsCommand.Create(),
             InspectCommand.Create(),
             VerifyCommand.Create(),
             RepairCommand.Create(),

@@ -27,7 +27,7 @@ internal static class ClockRules
         "src/CoreEngine/BackupSummary.cs", "src/CoreEngine/Backup/BackupReader.cs",
         "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",
         "src/CoreEngine/Generated/Alarm.cs", "src/CoreEngine/Generated/AlarmAttempts.cs",
-        "src/CoreEngine/Generated/RowAlarm.cs",
+        "src/CoreEngine/Generated/RowAlarm.cs", "src/CoreEngine/Administration/KeyText.cs",
         "src/CoreEngine/Generated/ReplicatedModel.Alarms.cs", "src/CoreEngine/Typed/Rows/RowKeys.cs",
     ];
 

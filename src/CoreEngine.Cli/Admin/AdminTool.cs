@@ -7,6 +7,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Inspection;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Server;
@@ -46,7 +47,7 @@ internal static class AdminTool
             Plain("documents", "Shows the document's size, each peer's lag and which replica delays the stable cut."),
             Plain("abandon", "Stops the unfinished change of members that 'members' shows."),
             transfer, Add(), Remove(), Replace(), Snapshot(), EraseHistory(), Rebuild(), ForceRecover(),
-            Proof(), Evidence(), RotateKey(),
+            Proof(), Evidence(), RotateKey(), ReadRows(),
             Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
             Plain("restart-signers", "HotStuff: votes to sign without the endorsement of previous keys that are lost."),
             Plain("withdraw", "HotStuff: cancels this member's approval of a change that is not in effect yet."),
@@ -159,6 +160,20 @@ internal static class AdminTool
             parsed => [parsed.GetRequiredValue(group)]);
     }
 
+    private static Command ReadRows()
+    {
+        var stale = Syntax.Option<bool>("--allow-stale", "Reads what the replica has applied, without a quorum.");
+        return RowsCommand.Declare(
+            "With a URL: lists, reads or exports a class's rows.",
+            [],
+            stale,
+            (parsed, words, stop) => AskAsync(
+                parsed,
+                parsed.GetValue(stale) ? ["ROWS", "stale", .. words] : ["ROWS", .. words],
+                static reply => reply,
+                stop));
+    }
+
     private static string[] GroupOf(ParseResult parsed) => parsed.GetValue(GroupName) is { } name ? [name] : [];
 
     private static Command ForceRecover()
@@ -184,10 +199,13 @@ internal static class AdminTool
             if (AdminConnection.IsUrl(parsed))
             {
                 using var service = new HostedService(parsed);
-                return Show(await service.CallAsync(words, stop), asJson);
+                return words[0] != "ROWS" ? Show(await service.CallAsync(words, stop), asJson)
+                    : await service.PrintRowsAsync(words, stop) is { } failure ? Show(failure, asJson)
+                    : ExitCode.Ok;
             }
 
             Syntax.Check(words[0] != "REBUILD", "this needs --url; the key-value server has no rebuild");
+            Syntax.Check(words[0] != "ROWS", "this needs --url; the key-value server has no rows");
             using RespConnection connection = await AdminConnection.OpenAsync(parsed, stop);
             RespReply reply = await connection.CallAsync(["ce.admin", .. words]);
             string text = reply.String ?? string.Empty;

@@ -10,6 +10,8 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Administration;
+using CoreEngine.Cli.Inspection;
 using CoreEngine.Cli.Resp;
 using CoreEngine.Diagnostics;
 
@@ -69,7 +71,18 @@ internal sealed class HostedService : IDisposable
     internal async Task<JsonObject> CallAsync(string[] words, CancellationToken stop)
     {
         using HttpResponseMessage response = await SendAsync(words, stop);
-        return await ReadAsync(response, stop);
+        return await ReadAsync(response, null, stop);
+    }
+
+    /// <summary>Runs a request for rows, and prints them as they arrive.</summary>
+    /// <returns>Null if all have arrived; otherwise an object with <c>error</c> and <c>message</c>.</returns>
+    /// <exception cref="IOException">The service is unreachable.</exception>
+    internal async Task<JsonObject?> PrintRowsAsync(string[] words, CancellationToken stop)
+    {
+        using HttpResponseMessage response = await SendAsync(words, stop);
+        await using StreamWriter output = RowsCommand.OpenOutput();
+        JsonObject last = await ReadAsync(response, output, stop);
+        return last["error"] is null ? null : last;
     }
 
     /// <exception cref="BackupException">The service refused, or did not send all of it.</exception>
@@ -78,7 +91,7 @@ internal sealed class HostedService : IDisposable
         using HttpResponseMessage response = await SendAsync(allowStale ? ["BACKUP", "stale"] : ["BACKUP"], stop);
         if (!response.IsSuccessStatusCode)
         {
-            JsonObject error = await ReadAsync(response, stop);
+            JsonObject error = await ReadAsync(response, null, stop);
             string message = HostLog.Escape($"{error["message"]}");
             throw $"{error["error"]}" == "error" ? new BadInputException(message) : new BackupException(message);
         }
@@ -123,7 +136,12 @@ internal sealed class HostedService : IDisposable
         }
     }
 
-    private async Task<JsonObject> ReadAsync(HttpResponseMessage response, CancellationToken stop)
+    /// <summary>Such a line is not parsed, because a row may be nested deeply, and there may be millions.</summary>
+    private static bool IsData(ReadOnlySpan<char> line) => line.EndsWith('}')
+        && (line.StartsWith("{\"key\":") || line.StartsWith("{\"table\":") || line.StartsWith("{\"fields\":"));
+
+    /// <param name="rows">Receives the lines of a request for rows.</param>
+    private async Task<JsonObject> ReadAsync(HttpResponseMessage response, StreamWriter? rows, CancellationToken stop)
     {
         int status = (int)response.StatusCode;
         try
@@ -148,14 +166,9 @@ internal sealed class HostedService : IDisposable
             }
 
             using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(stop));
-            while (await reader.ReadLineAsync(stop) is { } text && JsonNode.Parse(text) is JsonObject line)
+            if (await ReadLinesAsync(reader, rows, stop) is { } last)
             {
-                if (line["progress"] is not { } progress)
-                {
-                    return line;
-                }
-
-                await Console.Error.WriteLineAsync(HostLog.Escape($"{progress}"));
+                return last;
             }
         }
         catch (Exception error) when (error is IOException or JsonException or HttpRequestException)
@@ -163,7 +176,33 @@ internal sealed class HostedService : IDisposable
             await Console.Error.WriteLineAsync(HostLog.Escape(error.Message));
         }
 
-        return Error("unknown", "the reply broke off, and the command may still be running; check 'admin status'");
+        return Error("unknown", rows is null
+            ? "the reply broke off, and the command may still be running; check 'admin status'"
+            : "the output is incomplete; run the command again");
+    }
+
+    /// <returns>The result or error; null if the reply ends without one.</returns>
+    private static async Task<JsonObject?> ReadLinesAsync(
+        StreamReader reader, StreamWriter? rows, CancellationToken stop)
+    {
+        while (await reader.ReadLineAsync(stop) is { } text)
+        {
+            if (rows is not null && IsData(text))
+            {
+                await rows.WriteLineAsync(JsonText.Readable(text));
+                continue;
+            }
+
+            var line = JsonNode.Parse(text) as JsonObject;
+            if (line?["progress"] is not { } progress)
+            {
+                return line;
+            }
+
+            await Console.Error.WriteLineAsync(HostLog.Escape($"{progress}"));
+        }
+
+        return null;
     }
 
     internal static JsonObject Error(string kind, string message) => new() { ["error"] = kind, ["message"] = message };

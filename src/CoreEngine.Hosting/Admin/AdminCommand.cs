@@ -29,9 +29,10 @@ namespace CoreEngine.Hosting.Admin;
 internal sealed class AdminCommand(
     Engine engine, HttpResponse response, CancellationToken waiting, CancellationToken stopping) : IProgress<string>
 {
+    internal const string Lines = "application/x-ndjson";
+
     private const int Refused = StatusCodes.Status409Conflict;
     private const int Unknown = StatusCodes.Status504GatewayTimeout;
-    private const string Lines = "application/x-ndjson";
 
     private static readonly PerProcess<SemaphoreSlim> Rebuilding = new(static () => new(1));
     private static readonly Lock Reloading = new();
@@ -74,6 +75,12 @@ internal sealed class AdminCommand(
         {
             response.ContentType = "application/octet-stream";
             _ = await engine.BackupAsync(response.Body, null, words is [_], waiting).ConfigureAwait(false);
+            return;
+        }
+
+        if (name == "ROWS")
+        {
+            await RowDownload.SendAsync(engine, words, response, waiting).ConfigureAwait(false);
             return;
         }
 
@@ -171,7 +178,7 @@ internal sealed class AdminCommand(
         _ => Commands.TryStart(name, words) ?? throw new FormatException(
             "a hosted service has only: status, members, add ID ADDRESS..., remove ID..., replace OLD NEW ADDRESS, "
             + "abandon, transfer ID MS [GROUP], snapshot [GROUP], erase-history GROUP, rebuild GROUP, "
-            + "backup [stale], force-recover "
+            + "rows, backup [stale], force-recover "
             + "accept-data-loss, reload-keys, and with HotStuff a KEY after add or replace, rotate-key KEY, withdraw "
             + "and restart-signers. Its code exports proofs and evidence, with Group.GetProofAsync and Group.Evidence"),
     };

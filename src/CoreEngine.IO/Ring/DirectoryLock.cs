@@ -31,6 +31,34 @@ internal sealed class DirectoryLock : IDisposable
         throw errno == Errno.WouldBlock ? InUse(directory) : new($"Cannot lock {path} ({Errno.Text(errno)}).");
     }
 
+    /// <summary>Keeps engines out of a directory while it is read. It creates and writes nothing.</summary>
+    /// <param name="remedy">Ends the message if an engine has the directory.</param>
+    /// <returns>Null if there is no lock file, as in some copies.</returns>
+    /// <exception cref="IOException">An engine has the directory.</exception>
+    internal static DirectoryLock? AcquireToRead(string directory, string remedy)
+    {
+        string path = Path.Combine(directory, FileName);
+        DirectoryLock? taken;
+        try
+        {
+            taken = File.Exists(path) ? new(File.OpenHandle(path)) : null;
+        }
+        catch (IOException error) when (SystemErrors.ToErrno(error) == Errno.WouldBlock)
+        {
+            throw InUse(directory, remedy);
+        }
+
+        // A file system without locks cannot have a running engine.
+        if (taken?.TryFlock(NativeMethods.LockShared | NativeMethods.LockNonBlocking) == false
+            && SystemErrors.Last() == Errno.WouldBlock)
+        {
+            taken.Dispose();
+            throw InUse(directory, remedy);
+        }
+
+        return taken;
+    }
+
     /// <summary>Releases the lock. May be called twice.</summary>
     public void Dispose()
     {
@@ -55,9 +83,8 @@ internal sealed class DirectoryLock : IDisposable
         }
     }
 
-    private static IOException InUse(string directory) => new(
-        $"The directory {directory} is in use by another process or engine (its LOCK file is held). "
-        + "Stop that process first.");
+    private static IOException InUse(string directory, string remedy = "Stop that process first.") => new(
+        $"The directory {directory} is in use by another process or engine (its LOCK file is held). {remedy}");
 
     /// <summary>Windows enforces FileShare.None. Elsewhere .NET's lock is optional and ignores errors.</summary>
     private bool TryFlock(int operation) =>

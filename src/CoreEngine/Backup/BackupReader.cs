@@ -31,7 +31,10 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
     internal List<ItemHeader> Items { get; } = [];
 
     /// <summary>Receives the entries of the logged items.</summary>
-    internal RestoredLogs? Logs { get; init; }
+    internal Action<ItemHeader, ReadOnlySpan<byte>>? OnEntry { get; init; }
+
+    /// <summary>Receives the decompressed chunks of the snapshots.</summary>
+    internal Action<ItemHeader, SnapshotSection, ReadOnlySpan<byte>>? OnChunk { get; init; }
 
     private ReadOnlySpan<byte> Payload => _frame.AsSpan(HeadBytes, _length);
 
@@ -74,7 +77,8 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
 
         if (!start.StartsWith(BackupFormat.Magic))
         {
-            throw new BackupException("This is not a CoreEngine backup. If it is compressed or archived, unpack it.");
+            throw new BackupException(
+                "This is not a CoreEngine backup. If it is encrypted, compressed or archived, decrypt or unpack it.");
         }
 
         _version = start[^1];
@@ -138,7 +142,7 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
 
         Items.Add(item);
         _sessionBytes = 0;
-        _entries = item.Kind == ItemKind.Logged ? new(item, Logs) : null;
+        _entries = item.Kind == ItemKind.Logged ? new(item, OnEntry) : null;
         target?.Begin(item);
         return true;
     }
@@ -167,6 +171,7 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
         }
 
         target?.Add(section, codec, raw, stored);
+        OnChunk?.Invoke(Items[^1], section, _raw.AsSpan(0, raw));
         return true;
     }
 

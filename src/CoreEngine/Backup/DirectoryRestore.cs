@@ -79,7 +79,8 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             {
                 backup.Position = start;
                 using var logs = new RestoredLogs(options, snapshots);
-                await ReadAgainAsync(new(backup, null, cancellationToken) { Logs = logs }, info).ConfigureAwait(false);
+                await ReadAgainAsync(new(backup, null, cancellationToken) { OnEntry = logs.Add }, info)
+                    .ConfigureAwait(false);
                 DurableFile.Delete(options.Directory, ShardStorage.RestoringFile);
             }
 

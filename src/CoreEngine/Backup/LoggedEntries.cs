@@ -6,7 +6,7 @@ namespace CoreEngine.Backup;
 
 /// <summary>Joins the log chunks of an item into entries, and checks that they continue its snapshot.</summary>
 /// <param name="target">Receives the entries; null only validates them.</param>
-internal sealed class LoggedEntries(ItemHeader item, RestoredLogs? target)
+internal sealed class LoggedEntries(ItemHeader item, Action<ItemHeader, ReadOnlySpan<byte>>? target)
 {
     private readonly ByteBuffer _record = new();
     private ulong _index = item.Index;
@@ -48,7 +48,7 @@ internal sealed class LoggedEntries(ItemHeader item, RestoredLogs? target)
         }
 
         (_index, _term) = (header.Index, header.Term);
-        target?.Add(item, record);
+        target?.Invoke(item, record);
         _record.Clear();
         return true;
     }

@@ -38,10 +38,15 @@ internal sealed class AlarmModel(Unit unit, MethodModel method)
             : $"model.AddAlarm({call}, () => this.@{_due});";
     }
 
-    /// <summary>The condition under which the method runs. With a table, it declares the variable <c>row</c>.</summary>
-    internal string Guard(string machine, string? key) => _table is null
-        ? $"{machine}.@{_due} <= context.Time"
-        : $"{machine}.@{_table}.TryGetValue({key}, out var row) && {RowDue} <= context.Time";
+    /// <summary>Makes the call if the alarm is due. With a table, it declares the variable <c>row</c>.</summary>
+    /// <remarks>A row that stays due would be run again, so its run must change nothing.</remarks>
+    internal string Guard(string machine, string? key, string call) => _table is null
+        ? $"if ({machine}.@{_due} <= context.Time) {call};"
+        : $"if ({machine}.@{_table}.TryGetValue({key}, out var row) && {RowDue} <= context.Time) "
+            + $"{{ var due = {RowDue}; {call}; "
+            + $"if ({machine}.@{_table}.TryGetValue({key}, out row) && {RowDue} <= due) "
+            + "throw new global::CoreEngine.CommandRejectedException("
+            + "\"its method must move the due time on, or clear it\"); }";
 
     private static ISymbol? MemberOf(ITypeSymbol? type, string? name) =>
         type.SelfAndBases().Concat(type?.TypeKind == TypeKind.Interface ? type.AllInterfaces : [])

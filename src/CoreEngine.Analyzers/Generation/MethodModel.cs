@@ -152,7 +152,7 @@ internal sealed class MethodModel(IMethodSymbol method)
             it => IsContext(it) ? "context" : Parameters.Any(it.Is) ? $"it.{PropertyOf(it)}" : "row");
         string call = $"{machine}.@{method.Name}({Code.List(values)})";
         string? key = Parameters.Select(static it => $"it.{PropertyOf(it)}").FirstOrDefault();
-        string guard = IsAlarm ? $"if ({new AlarmModel(unit, this).Guard(machine, key)}) " : "";
-        return method.ReturnsVoid ? $"{{ {guard}{call}; return default; }}" : call;
+        string statement = IsAlarm ? new AlarmModel(unit, this).Guard(machine, key, call) : $"{call};";
+        return method.ReturnsVoid ? $"{{ {statement} return default; }}" : call;
     }
 }

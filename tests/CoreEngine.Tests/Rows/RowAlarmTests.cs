@@ -54,6 +54,7 @@ public sealed class RowAlarmTests
         _ = (await plans.AddAsync("good", 1, "", 0)).EnsureSuccess();
         await Ambient.Delay(100);
         Assert.Contains("good0", _runs);
+        Assert.Equal(0, (await plans.RunsAsync()).Value!["bad0"]);
         _ = (await plans.MendAsync("bad0")).EnsureSuccess();
         await Ambient.Delay(1200);
         cluster.AssertHealthy();

@@ -14,7 +14,7 @@ public sealed class TableTests
     [Fact]
     public void Strings_are_in_ordinal_order() => AssertOrder(
         _keyed.Texts,
-        ["", "\0", "\0a", "\u0001", "a", "a\0", "ab", "B", "é", "я", "\uD83D\uDE00", "\uD83D", "\uFFFF", "\u007F"],
+        ["", "\0", "\0a", "\u0001", "a", "a\0", "ab", "B", "é", "я", "\uD83D\uDE00", "\uFFFF", "\u007F"],
         StringComparer.Ordinal);
 
     [Fact]
@@ -42,6 +42,38 @@ public sealed class TableTests
         Assert.True(logins.Remove(new("aCme", "ÄNN")));
         logins.Add(new("ACME", "ÄNN"), 4);
         Assert.Equal(new("ACME", "ÄNN"), logins.Reverse().First().Key);
+    }
+
+    [Theory]
+    [InlineData("aµςÿ\U00010428ǅᾀ", "AΜΣŸ\U00010400ǄᾈX", true)]
+    [InlineData("ı", "IX", false)]
+    [InlineData("ſ", "SX", false)]
+    [InlineData("\uA7CD", "\uA7CCX", false)]
+    public void Case_is_ignored_by_a_fixed_table(string stored, string sought, bool isFound)
+    {
+        _keyed.Logins[new("", stored + "x")] = 1;
+        Assert.Equal(isFound, _keyed.Logins.ContainsKey(new("", sought)));
+    }
+
+    [Fact]
+    public void A_key_with_half_a_surrogate_pair_is_refused()
+    {
+        Assert.False(_keyed.Texts.ContainsKey("a\uD83D"));
+        Assert.Contains("surrogate", Assert.Throws<ArgumentException>(() => _keyed.Texts["a\uD83D"] = 1).Message);
+    }
+
+    [Fact]
+    public void A_key_that_is_respelled_during_an_enumeration_is_visited_once()
+    {
+        Table<Keyed.Login, int> logins = _keyed.Logins;
+        (logins[new("", "ANN")], logins[new("", "BOB")]) = (0, 0);
+        foreach ((Keyed.Login key, int visits) in logins)
+        {
+            _ = logins.Remove(key);
+            logins[visits > 0 ? key : new("", key == new Keyed.Login("", "ANN") ? "ann" : "bob")] = visits + 1;
+        }
+
+        Assert.Equal([1, 1], logins.Values);
     }
 
     [Fact]

@@ -19,8 +19,12 @@ internal sealed class KeyWriter(bool ignoresCase)
 
     internal ByteBuffer Spelling { get; } = new(16);
 
+    /// <summary>The key can be looked up, but no reply could hold it.</summary>
+    internal bool HasHalfPair { get; private set; }
+
     internal void Clear()
     {
+        HasHalfPair = false;
         Order.Clear();
         Spelling.Clear();
     }
@@ -58,15 +62,35 @@ internal sealed class KeyWriter(bool ignoresCase)
     internal void Text(string? text)
     {
         Order.Byte(text is null ? default : (byte)1);
-        if (text is not null)
+        if (text is null)
         {
-            WriteUnits(Order, ignoresCase ? text.ToUpperInvariant() : text);
+            return;
         }
 
-        if (text is not null && ignoresCase)
+        HasHalfPair |= IsHalved(text);
+        if (!ignoresCase)
         {
-            WriteUnits(Spelling, text);
+            WriteUnits(Order, text);
+            return;
         }
+
+        Span<char> capitals = text.Length <= 128 ? stackalloc char[text.Length] : new char[text.Length];
+        Capitals.Write(text, capitals);
+        WriteUnits(Order, capitals);
+        WriteUnits(Spelling, text);
+    }
+
+    private static bool IsHalved(ReadOnlySpan<char> text)
+    {
+        for (int at; (at = text.IndexOfAnyInRange('\uD800', '\uDFFF')) >= 0; text = text[(at + 2)..])
+        {
+            if (at + 1 == text.Length || !char.IsSurrogatePair(text[at], text[at + 1]))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>Each UTF-16 unit in the form of UTF-8, which keeps the ordinal order, and then a zero. The units 0 and

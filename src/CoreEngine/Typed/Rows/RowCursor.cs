@@ -19,12 +19,12 @@ internal sealed class RowCursor(byte[]? from, byte[]? below)
         : from is null ? (_last.Written.ToArray(), below)
         : (from, [.. _last.Written, 0]);
 
-    internal bool MoveNext(RowTree tree)
+    /// <param name="orderBytes">The length of the last key without its spelling, which may have changed since.</param>
+    internal bool MoveNext(RowTree tree, int orderBytes)
     {
         Place = _seen.Tree is null ? First(tree)
             : _seen == (tree, tree.Stamp) ? from is null ? tree.Previous(Place) : tree.Next(Place)
-            : from is null ? tree.Before(_last.Written)
-            : tree.From(_last.Written, skipsEqual: true);
+            : Resume(tree, _last.Written[..orderBytes]);
         if (!Place.Exists || (below is not null && Place.Key.SequenceCompareTo(below) >= 0))
         {
             _hasEnded = true;
@@ -35,6 +35,12 @@ internal sealed class RowCursor(byte[]? from, byte[]? below)
         _last.Clear();
         _last.Raw(Place.Key);
         return true;
+    }
+
+    private RowPlace Resume(RowTree tree, ReadOnlySpan<byte> order)
+    {
+        RowPlace place = from is null ? tree.Before(order) : tree.From(order);
+        return place.Exists && place.Key.StartsWith(order) ? tree.Next(place) : place;
     }
 
     private RowPlace First(RowTree tree) =>

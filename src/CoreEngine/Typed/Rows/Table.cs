@@ -191,9 +191,9 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
     {
         (RowCursor cursor, TableWork<TKey, TRow> work) = (new(from, below), Work);
         work.Reads?.AddScan(Codec.Ordinal, cursor, needsRows);
-        for (; cursor.MoveNext(work.Tree!); work = Work)
+        for (int orderBytes = 0; cursor.MoveNext(work.Tree!, orderBytes); work = Work)
         {
-            yield return work.Read(cursor.Place, needsRows);
+            yield return work.Read(cursor.Place, needsRows, out orderBytes);
         }
     }
 }

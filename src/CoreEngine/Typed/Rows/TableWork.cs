@@ -53,13 +53,7 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
     internal bool TrySet(TKey key, TRow row, bool replaces)
     {
         RequireCommand();
-        codec.WriteKey(_key, key);
-        if (_key.Order.Length + _key.Spelling.Length > KeyWriter.BytesMax)
-        {
-            throw new ArgumentException(
-                $"A key of the table '{codec.Name}' exceeds {KeyWriter.BytesMax} bytes. Use its hash.", nameof(key));
-        }
-
+        WriteStorableKey(key);
         int at = _touched.Find(_key.Order.Written);
         RowPlace place = at < 0 ? Tree!.Find(_key.Order.Written) : default;
         if (!replaces && (at < 0 ? place.Exists : _touched[at].Exists))
@@ -68,7 +62,9 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
         }
 
         ref TouchedRow<TRow> touched = ref _touched[at < 0 ? _touched.Add(_key.Order.Written, place) : at];
-        (touched.Row, touched.MayDiffer) = (row, true);
+
+        // Assigning a row of another release rewrites it, which drops what a migration has removed.
+        (touched.Row, touched.MayDiffer, touched.Unchanged) = (row, true, touched.OldValue);
         if (!touched.Exists)
         {
             int start = _touched.Bytes.Length;
@@ -123,9 +119,9 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
             : [.. raised[..^1], (byte)(raised[^1] + 1)];
     }
 
-    internal KeyValuePair<TKey, TRow> Read(RowPlace place, bool needsRow)
+    internal KeyValuePair<TKey, TRow> Read(RowPlace place, bool needsRow, out int orderBytes)
     {
-        TKey key = codec.ReadKey(place.Key, out int orderBytes);
+        TKey key = codec.ReadKey(place.Key, out orderBytes);
         return new(key, !needsRow ? default!
             : _touched.Find(place.Key[..orderBytes]) is >= 0 and var at ? _touched[at].Row
             : Load(place, orderBytes));
@@ -162,6 +158,18 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
         _touched.Clear();
         (Tree, _cleared) = (null, null);
         return size;
+    }
+
+    private void WriteStorableKey(TKey key)
+    {
+        codec.WriteKey(_key, key);
+        if (_key.HasHalfPair || _key.Order.Length + _key.Spelling.Length > KeyWriter.BytesMax)
+        {
+            string fault = _key.HasHalfPair
+                ? "has half of a surrogate pair. Cut text between whole characters."
+                : $"exceeds {KeyWriter.BytesMax} bytes. Use its hash.";
+            throw new ArgumentException($"A key of the table '{codec.Name}' {fault}", nameof(key));
+        }
     }
 
     private void RequireCommand()

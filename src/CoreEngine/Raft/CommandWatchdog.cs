@@ -4,7 +4,10 @@ using System.Diagnostics;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
+using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Raft;
 
@@ -15,13 +18,15 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
     /// <summary>A migration may take this many times as long as a command.</summary>
     private const int PreparationFactor = 12;
 
-    /// <summary>An overdue command gets this long to return by itself, and then this long to be aborted.</summary>
-    private const long AbortNs = 250_000_000;
+    /// <summary>An overdue command gets this long to return by itself.</summary>
     private const long StuckNs = 2_000_000_000;
 
     /// <summary>The jobs that were given up and have not returned. Each holds a thread.</summary>
     private readonly List<ExecutionJob> _abandoned = [];
     private long _stuckAtNs = long.MaxValue;
+
+    /// <summary>The hashes of their overdue commands, and since when each counts as stuck.</summary>
+    private readonly List<(ExecutionJob Job, ulong Command, long SinceNs)> _overdue = [];
 
     /// <summary>The job's running call at the last check, the time of that check, and how long the call had left.
     /// </summary>
@@ -48,6 +53,9 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
     private long StepNs => LimitNs / 20;
 
     internal bool HasCondemned(in EntryOrigin call) => Failure is not null && call == _condemned;
+
+    /// <summary>The same command still holds a thread, and this call would probably take another.</summary>
+    internal bool IsStuck(in Proposal call) => _overdue.Count > 0 && IsStuck(HashOf(call));
 
     internal void Started() => (_watched, _dueNs) = ((0, shard.Now, LimitNs), shard.Now + StepNs);
 
@@ -84,6 +92,7 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
 
         _ = new ProposalReader(job.Calls[ran].Proposal.Span).TryRead(out Proposal call);
         (_condemned, Failure) = (call.Origin, error);
+        _overdue.Add((job, HashOf(call), shard.Now + StuckNs));
         return true;
     }
 
@@ -98,15 +107,15 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
 
     internal void Abandon(ExecutionJob job)
     {
-        long patienceNs = long.Max(_watched.LeftNs, 0) + AbortNs;
-        job.Abandon(TimeSpan.FromTicks(patienceNs / TimeSpan.NanosecondsPerTick));
+        job.Abandon();
         _abandoned.Add(job);
-        _stuckAtNs = shard.Now + patienceNs + StuckNs;
+        _stuckAtNs = shard.Now + long.Max(_watched.LeftNs, 0) + StuckNs;
     }
 
-    /// <summary>A thread that cannot be aborted is lost, so another replica should lead.</summary>
+    /// <summary>A thread that does not return is lost, so another replica should lead.</summary>
     internal void Step()
     {
+        _ = _overdue.RemoveAll(static it => !it.Job.IsRunning);
         if (_abandoned.RemoveAll(static it => !it.IsRunning) > 0 && _abandoned.Count == 0)
         {
             _stuckAtNs = long.MaxValue;
@@ -126,6 +135,10 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
         }
     }
 
+    private static ulong HashOf(in Proposal call) => JsonTree.Hash(call.Payload[EntryIdentity.BytesOf(call.Kind)..]);
+
+    private bool IsStuck(ulong command) => _overdue.Exists(it => it.Command == command && it.SinceNs <= shard.Now);
+
     /// <summary>A pause of the whole process, or a breakpoint, is not the command's fault. So a late check counts as
     /// little more than a punctual one.</summary>
     private bool HasTimeLeft(int call, long limitNs)
@@ -143,7 +156,7 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
         {
             PreparationFailed(error);
         }
-        else if (job.Obstacle.Code != Model.RefusalCode.None)
+        else if (job.Obstacle.Code != RefusalCode.None)
         {
             _prepareAtNs = shard.Now + LimitNs;
         }

@@ -1,8 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics.CodeAnalysis;
-using System.Runtime;
-using System.Runtime.CompilerServices;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -29,6 +26,9 @@ internal enum CallPlan : byte
     /// <summary>It has not returned in an earlier job.</summary>
     Fail,
 
+    /// <summary>The same command has failed, and is still running.</summary>
+    Bar,
+
     /// <summary>The group is moving to tables.</summary>
     Refuse,
 }
@@ -44,15 +44,14 @@ internal record struct PlannedCall(ReadOnlyMemory<byte> Proposal, CallPlan Plan)
 }
 
 /// <summary>Runs a few milliseconds of calls on a worker. It is reused, unless it was given up.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "a worker may use the source for as long as the process lives")]
 internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThreadPoolWorkItem
 {
     /// <summary>The first results should not wait for all the others.</summary>
     private const long SliceNs = 10_000_000;
     private const int OutputBytes = 512 * 1024;
+    private const string Barred = "An earlier call with the same arguments did not return, and is still running. "
+        + "Look for an endless loop or a blocking call.";
 
-    private readonly CancellationTokenSource _abort = new();
-    private Action? _run;
     private volatile int _ran;
     private volatile bool _isRunning;
     private volatile bool _isAbandoned;
@@ -106,14 +105,13 @@ internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThr
         group.Shard.RunStateMachine(this);
     }
 
-    /// <summary>Stops the command at its next use of a table, and otherwise aborts its thread.</summary>
-    /// <param name="patience">How long it may take to return by itself.</param>
-    internal void Abandon(TimeSpan patience)
+    /// <summary>Stops the command at its next use of a table.</summary>
+    /// <remarks>Aborting its thread could leave a lock of the runtime held, and freeze the process.</remarks>
+    internal void Abandon()
     {
         _isAbandoned = true;
         Executor?.Abandon();
         group.Shard.Calls.End(this);
-        Ambient.CancelAfter(_abort, patience);
     }
 
     public void Execute()
@@ -121,22 +119,11 @@ internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThr
         marker.Hold();
         try
         {
-            if (RuntimeFeature.IsDynamicCodeSupported && !Ambient.IsSimulated)
-            {
-                // An abort can leave the application's objects half changed. But each retry of an endless command
-                // would otherwise keep another core busy, or fill the heap.
-#pragma warning disable SYSLIB0046
-                ControlledExecution.Run(_run ??= Run, _abort.Token);
-#pragma warning restore SYSLIB0046
-            }
-            else
-            {
-                Run();
-            }
+            Run();
         }
         catch (Exception error)
         {
-            // Out of memory, or aborted. The shard's thread fails the call, and drops the executor.
+            // Out of memory. The shard's thread fails the call, and drops the executor.
             Error = error;
         }
 
@@ -195,6 +182,9 @@ internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThr
                 break;
             case CallPlan.Fail:
                 Executor!.Fail(proposal, Failure!, Output);
+                break;
+            case CallPlan.Bar:
+                Executor!.Fail(proposal, new TimeoutException(Barred), Output);
                 break;
             default:
                 Output.Raw(call.Proposal.Span);

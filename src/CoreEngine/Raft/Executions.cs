@@ -237,7 +237,7 @@ internal sealed class Executions(
         RefuseOverdue();
         _queue.Peek(job.Calls, JobCallsMax);
         (job.Version, job.Failure) = (WantedVersion, _watchdog.Failure);
-        _executor?.SetMembers(Deployment.FindReaders(), Deployment.Declared);
+        _executor?.SetMembers(Deployment.FindReaders(_executor), Deployment.Declared);
         long? testMs = group.Context.EngineOptions.TestTime?.GetUtcNow().ToUnixTimeMilliseconds();
         ulong stamp = (ulong)long.Max(0, testMs ?? (core.Time.NowNs / 1_000_000)) << 16;
         stamp = testMs is null ? ulong.Max(stamp, core.Time.LastStamp + 1) : stamp;
@@ -252,6 +252,7 @@ internal sealed class Executions(
                     : _executor is null ? CallPlan.Refuse
                     : !isNew ? CallPlan.Skip
                     : _watchdog.HasCondemned(call.Origin) ? CallPlan.Fail
+                    : _watchdog.IsStuck(call) ? CallPlan.Bar
                     : CallPlan.Run,
                 Refusal = _executor is null ? new(RefusalCode.NotDeployed, rows.Laggard ?? 0) : default,
             };

@@ -25,6 +25,7 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
     /// <summary>Those that may not read a write, the most senior first.</summary>
     private Member[] _others = [];
     private RowReader[] _readers = [];
+    private RowExecutor? _executor;
     private Task<TransferResult>? _transfer;
 
     /// <summary>An attempt can fail at once, and the leader's own calls would then run again without a pause.</summary>
@@ -42,8 +43,16 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
     internal long Deadline => shard.Now < _heldUntilNs ? _heldUntilNs : long.MaxValue;
 
     /// <summary>The members that the next job's writes must be checked for. Empty unless the releases differ.</summary>
-    internal RowReader[] FindReaders()
+    /// <param name="executor">A new one may lack the writes that left a member behind.</param>
+    internal RowReader[] FindReaders(RowExecutor executor)
     {
+        if (_executor != executor)
+        {
+            _executor = executor;
+            Array.ForEach(_others, it => it.Reader = new(it.Replica, rows.Schema.Own, it.Catalog!));
+            Rebuild();
+        }
+
         Update();
         foreach (Member member in _others)
         {
@@ -175,7 +184,7 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
 
     private sealed record Member(uint Replica, byte[] Rows, RowCatalog? Catalog)
     {
-        internal RowReader? Reader { get; init; }
+        internal RowReader? Reader { get; set; }
 
         /// <summary>How much of the log it has, and when that last showed it to be running.</summary>
         internal (ulong? Match, long SeenNs) Progress { get; set; }

@@ -48,7 +48,7 @@ internal sealed class CallMarker
     /// <inheritdoc cref="CommandMarker.Hold"/>
     internal void Hold() => _marker.Hold();
 
-    /// <summary>An aborted call has not ended the process.</summary>
+    /// <summary>A call that ran out of memory has not ended the process.</summary>
     internal void Release()
     {
         _marker.Page.Call.Running = 0;

@@ -11,33 +11,27 @@ namespace CoreEngine.Tests.Rows;
 public sealed class BlockedCallTests
 {
     [Fact]
-    public async Task An_endless_command_fails_and_its_thread_is_freed()
+    public async Task An_endless_command_fails_and_its_retry_takes_no_other_thread()
     {
-        var ended = new TaskCompletionSource();
-        void Loop(string to)
-        {
-            try
-            {
-                while (to == "endless")
-                {
-                    Thread.Sleep(10);
-                }
-            }
-            finally
-            {
-                _ = to == "endless" && ended.TrySetResult();
-            }
-        }
-
-        await using RowCluster cluster = await RowCluster.StartAsync(() => new Bank(Loop), replicas: 1);
+        using var release = new ManualResetEventSlim();
+        int runs = 0;
+        void Block(string to) =>
+            _ = to == "endless" && Interlocked.Increment(ref runs) > 0 && release.Wait(TimeSpan.FromMinutes(5));
+        await using RowCluster cluster = await RowCluster.StartAsync(() => new Bank(Block), replicas: 1);
         IGroup<Bank> bank = cluster[1].As<Bank>();
         Task<CommandResult<Guid>> endless = bank.TransferAsync("house", "endless", 1).AsTask();
-        Task<CommandResult<Guid>> next = bank.TransferAsync("house", "ann", 100).AsTask();
+        Task<CommandResult<Guid>> next = bank.TransferAsync("house", "ann", 99).AsTask();
 
         Assert.Contains("did not return", (await endless).Error);
         _ = (await next).EnsureSuccess();
+        await UntilAsync(() => bank.Group.Problems.Count > 0);
+        Assert.Contains("still running", (await bank.TransferAsync("house", "endless", 1)).Error);
+        Assert.Equal(1, runs);
+
+        release.Set();
+        await UntilAsync(() => bank.Group.Problems.Count == 0);
         Assert.Equal(["ann", "house"], (await bank.BalancesAsync()).Value!.Keys);
-        await ended.Task.WaitAsync(TimeSpan.FromMinutes(1));
+        _ = (await bank.TransferAsync("house", "endless", 1)).EnsureSuccess();
     }
 
     [Fact]

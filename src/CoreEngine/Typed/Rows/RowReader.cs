@@ -16,7 +16,10 @@ internal sealed class RowReader
     private volatile bool _isPresent;
 
     /// <summary>It was absent at a write that it cannot read, so it will pause there in any case.</summary>
-    private volatile bool _isLeftBehind;
+    private bool _isLeftBehind;
+
+    /// <summary>The same, for the running transaction, which may still roll back.</summary>
+    private bool _misses;
 
     internal RowReader(uint replica, RowCatalog writer, RowCatalog reader)
     {
@@ -63,7 +66,9 @@ internal sealed class RowReader
         }
     }
 
-    private void Refuse(string what, string loss) => _isLeftBehind = !_isPresent ? true
+    internal void End(bool rollsBack) => (_isLeftBehind, _misses) = (_isLeftBehind || (_misses && !rollsBack), false);
+
+    private void Refuse(string what, string loss) => _misses = !_isPresent ? true
         : throw new CommandRefusedException(
             new(RefusalCode.NotDeployed, Replica),
             $"Replica {Replica} runs a release that cannot read {what}: {loss}.");

@@ -101,6 +101,11 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
             }
         }
 
+        foreach (RowReader reader in Readers)
+        {
+            reader.End(rollsBack);
+        }
+
         _used.Clear();
         Seen = Seen.Count > KeptRowsMax ? new(ReferenceEqualityComparer.Instance) : Seen;
         Seen.Clear();

@@ -209,16 +209,21 @@ internal sealed partial class HostedDeployment : IDeployment
             case Parts.Remote:
                 return await _remote!.ReadAsync(Hosts.Group<Marks>(id), token);
             case Parts.Rooms:
-                byte[]?[] rooms = await Task.WhenAll(
-                    numbers.Select(RoomOf).Distinct().Select(room => Get<Engine>(id).ReadYjsRoomAsync(room, token)));
-                string text = string.Concat(rooms.Select(static it => Encoding.ASCII.GetString(it ?? [])));
-                return numbers.Where(it => text.Contains($"<{it}>", StringComparison.Ordinal));
+                return await ReadRoomsAsync(id, numbers, token);
             case Parts.Catalog:
                 return await CatalogPart.ReadAsync(Get<Engine>(id).Documents, numbers, token);
             default:
                 var read = await (await SetOfAsync(id, part, token)).ReadAsync(default, token);
                 return read.IsGranted ? read.Value!.Select(int.Parse) : throw new IOException($"{read.Refusal}");
         }
+    }
+
+    private async Task<IEnumerable<int>> ReadRoomsAsync(int id, int[] numbers, CancellationToken token)
+    {
+        byte[]?[] rooms = await Task.WhenAll(
+            numbers.Select(RoomOf).Distinct().Select(room => Get<Engine>(id).ReadYjsRoomAsync(room, token)));
+        string text = string.Concat(rooms.Select(static it => Encoding.ASCII.GetString(it ?? [])));
+        return numbers.Where(it => text.Contains($"<{it}>", StringComparison.Ordinal));
     }
 
     internal T Get<T>(int id)

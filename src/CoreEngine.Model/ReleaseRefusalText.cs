@@ -9,8 +9,8 @@ internal static class ReleaseRefusalText
             "a release on every member that reads the whole command",
             "when the deployment will finish",
             "equal state on all replicas",
-            "the command uses or stores a member, kind or table that the release on replica {0} lacks; "
-            + "retry when every member runs a release that has it"),
+            "the command uses or stores a member, kind or table that the release on replica {0} lacks, or the class "
+            + "is moving to tables; retry when every member runs the new release"),
         RefusalCode.ReplicaPaused => new(
             "a state that includes entry {0}",
             "the state after that entry",

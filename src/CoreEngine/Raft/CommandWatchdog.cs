@@ -52,10 +52,10 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
 
     private long StepNs => LimitNs / 20;
 
-    internal bool HasCondemned(in EntryOrigin call) => Failure is not null && call == _condemned;
-
-    /// <summary>The same command still holds a thread, and this call would probably take another.</summary>
-    internal bool IsStuck(in Proposal call) => _overdue.Count > 0 && IsStuck(HashOf(call));
+    /// <summary>If the same command still holds a thread, a new call would probably take another.</summary>
+    internal CallPlan PlanOf(in Proposal call) => HasCondemned(call.Origin) ? CallPlan.Fail
+        : _overdue.Count > 0 && IsStuck(HashOf(call)) ? CallPlan.Bar
+        : CallPlan.Run;
 
     internal void Started() => (_watched, _dueNs) = ((0, shard.Now, LimitNs), shard.Now + StepNs);
 
@@ -136,6 +136,8 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
     }
 
     private static ulong HashOf(in Proposal call) => JsonTree.Hash(call.Payload[EntryIdentity.BytesOf(call.Kind)..]);
+
+    private bool HasCondemned(in EntryOrigin call) => Failure is not null && call == _condemned;
 
     private bool IsStuck(ulong command) => _overdue.Exists(it => it.Command == command && it.SinceNs <= shard.Now);
 

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using CoreEngine.Context;
-using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol;

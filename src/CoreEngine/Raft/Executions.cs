@@ -251,9 +251,7 @@ internal sealed class Executions(
                 Plan = (call.Kind & EntryFlags.Key) == EntryFlags.SessionControl ? CallPlan.Pass
                     : _executor is null ? CallPlan.Refuse
                     : !isNew ? CallPlan.Skip
-                    : _watchdog.HasCondemned(call.Origin) ? CallPlan.Fail
-                    : _watchdog.IsStuck(call) ? CallPlan.Bar
-                    : CallPlan.Run,
+                    : _watchdog.PlanOf(call),
                 Refusal = _executor is null ? new(RefusalCode.NotDeployed, rows.Laggard ?? 0) : default,
             };
         }

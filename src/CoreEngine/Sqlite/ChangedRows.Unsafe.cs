@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Data.Common;
+using System.Linq;
 using System.Runtime.InteropServices;
 using System.Text;
 using CoreEngine.Model;
@@ -14,13 +15,16 @@ namespace CoreEngine.Sqlite;
 /// <remarks>Two versions of SQLite may report the same change differently, so their hashes are not compared.</remarks>
 internal sealed unsafe class ChangedRows : IDisposable
 {
-    private const int Delete = 9, Integer = 1, Float = 2, Null = 5;
+    private const int Delete = 9, Insert = 18, Integer = 1, Float = 2, Null = 5;
 
     private readonly Func<bool> _isCommand;
     private readonly nint _self;
 
     /// <summary>The tables in which a virtual table keeps its index, whose layout depends on its history.</summary>
     private List<byte[]> _indexTables = [];
+
+    /// <summary>The columns of the primary key of each table that has no rowid.</summary>
+    private List<(byte[] Table, int[] Columns)> _keys = [];
 
     /// <summary>A sum, so that the order in which a statement visits its rows does not count.</summary>
     private ulong _hash;
@@ -34,9 +38,19 @@ internal sealed unsafe class ChangedRows : IDisposable
     /// <summary>The hook is an option of SQLite's build.</summary>
     internal static bool IsSupported => Has("preupdate_hook");
 
-    internal void Load(DbConnection connection) => _indexTables = connection.Query(
-        "SELECT name FROM pragma_table_list WHERE type = 'shadow' AND name NOT GLOB '*_content'",
-        static row => Encoding.UTF8.GetBytes(row.GetString(0)));
+    internal void Load(DbConnection connection)
+    {
+        const string Keys = """
+            SELECT t.name, c.cid FROM pragma_table_list AS t CROSS JOIN pragma_table_xinfo(t.name, 'main') AS c
+            WHERE t.schema = 'main' AND t.type = 'table' AND t.wr AND c.pk > 0 ORDER BY c.cid
+            """;
+        _indexTables = connection.Query(
+            "SELECT name FROM pragma_table_list WHERE type = 'shadow' AND name NOT GLOB '*_content'",
+            static row => Encoding.UTF8.GetBytes(row.GetString(0)));
+        _keys = [.. connection.Query(Keys, static row => (Table: row.GetString(0), Column: row.GetInt32(1)))
+            .GroupBy(static it => it.Table, static it => it.Column, StringComparer.Ordinal)
+            .Select(static key => (Encoding.UTF8.GetBytes(key.Key), key.ToArray()))];
+    }
 
     /// <summary>Returns the hash of the changes since the last call.</summary>
     internal Fingerprint Take()
@@ -59,14 +73,22 @@ internal sealed unsafe class ChangedRows : IDisposable
 
         ulong hash = unchecked(Mix(Mix(Crc32C.Compute(Bytes(table), (uint)action), (ulong)before), (ulong)after));
 
-        // A deleted row without a rowid is known by its first column. A later one may have been added with a default,
-        // which only a restored file stores.
-        int columns = action != Delete ? Preupdate.Count(db) : before == 0 ? 1 : 0;
+        // An old row without a rowid is known by its key. Another column may have been added with a default, which
+        // only a restored file stores.
+        if (action != Insert && before == 0)
+        {
+            foreach (int column in rows.KeyOf(Bytes(table)))
+            {
+                nint value = 0;
+                hash = Mix(hash, Preupdate.Old(db, column, &value) == 0 && value != 0 ? HashOf(value) : 0);
+            }
+        }
+
+        int columns = action == Delete ? 0 : Preupdate.Count(db);
         for (int column = 0; column < columns; column++)
         {
             nint value = 0;
-            int code = action == Delete ? Preupdate.Old(db, column, &value) : Preupdate.New(db, column, &value);
-            hash = Mix(hash, code == 0 && value != 0 ? HashOf(value) : 0);
+            hash = Mix(hash, Preupdate.New(db, column, &value) == 0 && value != 0 ? HashOf(value) : 0);
         }
 
         rows._hash = unchecked(rows._hash + hash);
@@ -86,6 +108,20 @@ internal sealed unsafe class ChangedRows : IDisposable
         void* bytes = type == Null ? null : Preupdate.ValueBlob(value);
         int length = bytes is null ? 0 : Preupdate.ValueBytes(value);
         return Mix((ulong)type, Crc32C.Compute(new ReadOnlySpan<byte>(bytes, length), (uint)length));
+    }
+
+    /// <summary>The first column stands in for the key of a table that the running command has created.</summary>
+    private ReadOnlySpan<int> KeyOf(ReadOnlySpan<byte> table)
+    {
+        foreach ((byte[] name, int[] columns) in _keys)
+        {
+            if (table.SequenceEqual(name))
+            {
+                return columns;
+            }
+        }
+
+        return [0];
     }
 
     private bool IsIndex(ReadOnlySpan<byte> table)

@@ -15,6 +15,9 @@ public sealed class SqlOutcomeTests : IDisposable
         CREATE VIRTUAL TABLE words USING fts5(word);
         INSERT INTO t VALUES (1), (2); INSERT INTO keyed VALUES ('a', 1), ('b', 1); INSERT INTO words VALUES ('tea');
         ALTER TABLE keyed ADD price REAL DEFAULT 3;
+        CREATE TABLE pairs (note, tenant, id, PRIMARY KEY (tenant, id)) WITHOUT ROWID;
+        INSERT INTO pairs VALUES ('', 1, 1), ('', 1, 2), ('', 2, 1);
+        ALTER TABLE pairs ADD price REAL DEFAULT 3;
         """;
 
     private readonly SqlReplicas _replicas = new();
@@ -30,6 +33,9 @@ public sealed class SqlOutcomeTests : IDisposable
     [InlineData("DELETE FROM t", "DELETE FROM t WHERE v = 1")]
     [InlineData("UPDATE keyed SET v = 2", "UPDATE keyed SET v = 3")]
     [InlineData("DELETE FROM keyed WHERE k = 'a'", "DELETE FROM keyed WHERE k = 'b'")]
+    [InlineData("DELETE FROM pairs WHERE tenant = 1 AND id = 1", "DELETE FROM pairs WHERE id = 2")]
+    [InlineData("DELETE FROM pairs WHERE tenant = 1 AND id = 1", "DELETE FROM pairs WHERE tenant = 2")]
+    [InlineData("UPDATE pairs SET id = 3 WHERE tenant = 1 AND id = 1", "UPDATE pairs SET id = 3 WHERE id = 2")]
     [InlineData("INSERT INTO words VALUES ('milk')", "INSERT INTO words VALUES ('salt')")]
     public async Task Only_another_write_gives_another_outcome(string sql, string other)
     {

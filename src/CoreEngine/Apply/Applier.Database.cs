@@ -60,7 +60,7 @@ internal sealed partial class Applier
         // Only the batch's first transaction has the state of the applied index below it.
         if (ruling == Ruling.Wait && !BlocksQueries && TakeQueries())
         {
-            ruling = held.First == _first ? Ruling.Yield : RefuseQueries();
+            ruling = held.First == _first && !held.IsPledged ? Ruling.Yield : RefuseQueries();
         }
 
         if (ruling != Ruling.Wait)

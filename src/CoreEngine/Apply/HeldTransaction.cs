@@ -63,6 +63,12 @@ internal sealed class HeldTransaction(Action endJob, Action runQueries) : INotif
     /// <summary>The names of the commands' methods, by index modulo the window.</summary>
     internal string?[] Names { get; } = new string[CommandOutcome.Window];
 
+    /// <summary>A vote that decides alone is on its way, and another run may not repeat its results.</summary>
+    internal bool IsPledged { get; set; }
+
+    /// <summary>It still waits for its ruling, but has been rolled back.</summary>
+    internal bool HasYielded => _ruling == Ruling.Yield;
+
     internal bool IsWaiting => _continuation is not null;
 
     internal bool IsAborted => _ruling == Ruling.Abort;

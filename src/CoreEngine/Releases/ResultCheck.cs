@@ -429,10 +429,14 @@ internal sealed class ResultCheck(
         }
 
         string remedy = HasPeers ? "It waits for the snapshot of a peer" : "Restart with the release that ran it";
+        string start = $"once with {_group.Options.KeyPrefix}DigestEvery set to 0";
+        string acceptance = HasPeers
+            ? $"start only the replica with the highest applied index {start}, and the others with "
+                + _group.Options.RebuildAdvice
+            : $"start it {start}";
         pause(
             index, last + 1, HasPeers,
-            $"{cause}. {remedy}. If no replica serves and you accept other results, start each once with "
-            + $"{_group.Options.KeyPrefix}DigestEvery set to 0");
+            $"{cause}. {remedy}. If no replica serves and you accept other results, {acceptance}");
     }
 
     private string Acceptance() => record.Path is null ? ""

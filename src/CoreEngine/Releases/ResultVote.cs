@@ -57,6 +57,9 @@ internal sealed class ResultVote(
 
     private bool IsVoter => _group.Configuration.Find(Self) is { MayLead: true };
 
+    /// <summary>The offered vote needs no other, so the group may get results that only this replica has.</summary>
+    private bool DecidesAlone => _vote is { Value: 1 };
+
     private bool IsSole => _group.Configuration.Members.Length == 1;
 
     /// <summary>The others run the same commands, so a long transaction makes them late.</summary>
@@ -124,6 +127,7 @@ internal sealed class ResultVote(
             (_vote, AwaitsQuorum) = (null, false);
         }
 
+        held.IsPledged = DecidesAlone;
         return ruling;
     }
 
@@ -256,27 +260,34 @@ internal sealed class ResultVote(
         }
 
         _loggedNs = _loggedNs == 0 ? _group.Shard.Now : _loggedNs;
-        _vote = _vote is { Value: 1 } && TrustsPeers ? _vote : null;
+        _vote = DecidesAlone && TrustsPeers ? _vote : null;
         bool isDisputed = _count.Ballots.Exists(it => it.Outcome.DiffersFrom(own));
-        if (isDisputed && !own.IsRejection && !MustKeep(held)
+        if (isDisputed && !own.IsRejection && !DecidesAlone && !MustKeep(held)
             && (_count.CountMembers(null) >= Voters || outbox.HasReached(_loggedNs + GraceNs)))
         {
             return FailDisputed(held);
         }
 
-        DecideAloneIfLate(held, isDisputed);
-        return Ruling.Wait;
+        return DecideAloneIfLate(held, isDisputed);
     }
 
     /// <summary>A Raft group must go on with any quorum, also if that includes a witness or a paused replica.</summary>
-    private void DecideAloneIfLate(HeldTransaction held, bool isDisputed)
+    private Ruling DecideAloneIfLate(HeldTransaction held, bool isDisputed)
     {
         AwaitsQuorum = outbox.HasReached(_loggedNs + ((isDisputed ? 2 : 1) * GraceNs));
         if (AwaitsQuorum && TrustsPeers && _vote is null)
         {
+            if (held.HasYielded)
+            {
+                // Otherwise the vote would decide for results that no replica holds.
+                return Ruling.Repeat;
+            }
+
             (_isAlone, _loggedNs, AwaitsQuorum) = (!isDisputed, _group.Shard.Now, false);
             Offer(held, 1);
         }
+
+        return Ruling.Wait;
     }
 
     /// <summary>A command that reads the clock may never repeat a result that has been decided. So the first voter

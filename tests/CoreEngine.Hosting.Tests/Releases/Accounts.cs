@@ -49,6 +49,8 @@ internal sealed record Release(int Version = 0, string Unit = "")
 
     internal bool Rebuilds { get; init; }
 
+    internal bool SkipsChecks { get; init; }
+
     internal string? Skips { get; init; }
 
     internal string ColumnType { get; init; } = "INTEGER";

@@ -162,7 +162,7 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys,
         };
         options = options with
         {
-            DigestEvery = 4,
+            DigestEvery = release.SkipsChecks ? 0 : 4,
             MaxApplicationVersion = release.HeldAt,
             Snapshots = release.Snapshots,
             Rebuild = release.Rebuilds,

@@ -45,7 +45,7 @@ public sealed record MachineSimulation<TMachine>
     /// <returns>What was run, and the lowest failed seed if any. The same seeds give the same report.</returns>
     /// <exception cref="ArgumentOutOfRangeException">Seeds, jobs or faults are not positive.</exception>
     /// <exception cref="AggregateException"><see cref="Machine"/> or <see cref="Command"/> threw, or the state machine
-    /// is a replicated class that is not deterministic. <see cref="HostSimulation"/> takes those.</exception>
+    /// is a replicated class that is not deterministic. <c>HostSimulation</c> takes those.</exception>
     public SimulationReport Run()
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(Seeds);

@@ -51,9 +51,12 @@ internal readonly record struct CommandOutcome(ulong Seal, Fingerprint Reply, Fi
     internal static CommandOutcome[] ReadAll(ReadOnlySpan<byte> bytes)
     {
         var outcomes = new CommandOutcome[bytes.Length / Bytes];
-        bytes.CopyTo(MemoryMarshal.AsBytes(outcomes.AsSpan()));
+        Read(bytes, outcomes);
         return outcomes;
     }
+
+    internal static void Read(ReadOnlySpan<byte> bytes, Span<CommandOutcome> outcomes) =>
+        bytes.CopyTo(MemoryMarshal.AsBytes(outcomes));
 
     internal bool IsOf(ulong index, ulong stamp) => Entry == Mix(index, stamp);
 

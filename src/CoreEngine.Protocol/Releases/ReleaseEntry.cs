@@ -64,7 +64,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
 
     internal byte[]? Alarm { get; init; }
 
-    internal CommandOutcome[] Outcomes { get; init; } = [];
+    internal ReadOnlyMemory<CommandOutcome> Outcomes { get; init; }
 
     /// <summary>Whether a record is such an entry, valid or not.</summary>
     internal static bool IsIn(ReadOnlySpan<byte> record, out Entry entry)
@@ -75,8 +75,9 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
             && EntryCodec.TryRead(header, record, out entry) && entry.Identity == Identity;
     }
 
+    /// <param name="arena">Holds the outcomes. Without one, they are allocated.</param>
     /// <returns>Null if the payload is malformed.</returns>
-    internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
+    internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload, OutcomeArena? arena = null)
     {
         var reader = new FieldReader(payload);
         var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.Testify);
@@ -87,14 +88,16 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
             Report = action == ReleaseAction.Report ? StateReport.Read(ref reader) : null,
             Secret = action == ReleaseAction.SetSecret ? reader.Fixed(SecretBytes).ToArray() : null,
             Alarm = action == ReleaseAction.EndSkip ? reader.Bytes(SkipLedger.AlarmBytesMax).ToArray() : null,
-            Outcomes = action >= ReleaseAction.Confirm ? ReadOutcomes(ref reader) : [],
+            Outcomes = action >= ReleaseAction.Confirm ? ReadOutcomes(ref reader, arena ?? new()) : default,
         };
-        return reader.IsComplete && (entry.Outcomes is [] || entry.Basis <= long.MaxValue) ? entry : null;
+        return reader.IsComplete && (entry.Outcomes.IsEmpty || entry.Basis <= long.MaxValue) ? entry : null;
     }
 
-    internal ReadOnlySpan<byte> ToBytes()
+    /// <param name="target">A buffer to overwrite.</param>
+    internal ReadOnlySpan<byte> ToBytes(ByteBuffer? target = null)
     {
-        var target = new ByteBuffer();
+        target ??= new();
+        target.Clear();
         target.Varint((ulong)Action);
         target.Varint(Replica);
         target.Varint(Basis);
@@ -110,14 +113,19 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
         if (Action >= ReleaseAction.Confirm)
         {
             target.Varint((ulong)Outcomes.Length);
-            target.Raw(CommandOutcome.BytesOf(Outcomes));
+            target.Raw(CommandOutcome.BytesOf(Outcomes.Span));
         }
 
         return target.Written;
     }
 
-    private static CommandOutcome[] ReadOutcomes(ref FieldReader reader) =>
-        CommandOutcome.ReadAll(reader.Fixed((int)reader.Number(CommandOutcome.Window) * CommandOutcome.Bytes));
+    private static Memory<CommandOutcome> ReadOutcomes(ref FieldReader reader, OutcomeArena arena)
+    {
+        ReadOnlySpan<byte> bytes = reader.Fixed((int)reader.Number(CommandOutcome.Window) * CommandOutcome.Bytes);
+        Memory<CommandOutcome> outcomes = arena.Take(bytes.Length / CommandOutcome.Bytes);
+        CommandOutcome.Read(bytes, outcomes.Span);
+        return outcomes;
+    }
 }
 
 /// <summary>The release of the application that a replica runs.</summary>

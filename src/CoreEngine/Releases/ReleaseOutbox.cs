@@ -1,9 +1,11 @@
 using System;
+using System.Buffers;
 using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Releases;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Releases;
 
@@ -18,6 +20,9 @@ internal sealed class ReleaseOutbox(GroupContext group, IGroupDriver driver)
     private const long DelayNsMax = 60_000_000_000;
 
     private readonly ShardContext _shard = group.Shard;
+
+    /// <summary>Reused, because a database confirms every batch.</summary>
+    private readonly ByteBuffer _confirmation = new(0);
     private readonly (ulong? Key, ulong Term, long RetryAtNs, long DelayNs)[] _sent =
         new (ulong?, ulong, long, long)[(int)ReleaseAction.Testify + 1];
 
@@ -51,8 +56,11 @@ internal sealed class ReleaseOutbox(GroupContext group, IGroupDriver driver)
 
     internal void Propose(ReleaseEntry entry)
     {
-        ReadOnlySpan<byte> payload = entry.ToBytes();
-        byte[] batch = new byte[ProposalReader.SizeOf(ReleaseEntry.Identity.Bytes + payload.Length)];
+        ReadOnlySpan<byte> payload = entry.ToBytes(entry.Action == ReleaseAction.Confirm ? _confirmation : null);
+        int size = ProposalReader.SizeOf(ReleaseEntry.Identity.Bytes + payload.Length);
+        using IMemoryOwner<byte> rented = MemoryPool<byte>.Shared.Rent(size);
+        Span<byte> batch = rented.Memory.Span[..size];
+        batch.Clear();
         ProposalReader.Write(batch, new EntryOrigin(0, 0, NoCaller), ReleaseEntry.Identity, payload);
         var refusal = new Refusal(RefusalCode.LogFull);
         if (!_mayAppend || driver.Submit(batch, out refusal) == 0)

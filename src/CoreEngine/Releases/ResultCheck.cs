@@ -193,7 +193,7 @@ internal sealed class ResultCheck(
         }
 
         ulong at = entry.Basis;
-        foreach (CommandOutcome told in _group.Options.Protocol.TrustsPeers ? entry.Outcomes : [])
+        foreach (CommandOutcome told in _group.Options.Protocol.TrustsPeers ? entry.Outcomes.Span : [])
         {
             bool isOpen = (at >= _unconfirmed.First && at <= _unconfirmed.Last) || (isTestimony && IsSecondHand(at));
             if (isOpen && told.DiffersFrom(outcomes.Computed(at)))
@@ -274,7 +274,7 @@ internal sealed class ResultCheck(
     {
         ReleaseEntry entry = Entry(ReleaseAction.Testify, first, last, at => IsSecondHand(at) ? default : outcomes[at]);
         bool isNeeded =
-            !_group.Options.Protocol.TrustsPeers || Array.Exists(entry.Outcomes, static it => it != default);
+            !_group.Options.Protocol.TrustsPeers || entry.Outcomes.Span.ContainsAnyExcept(default(CommandOutcome));
         _testimony = isNeeded ? entry : _testimony;
     }
 
@@ -359,7 +359,7 @@ internal sealed class ResultCheck(
                 continue;
             }
 
-            tally.Add(entry.Replica, entry.Basis, entry.Outcomes);
+            tally.Add(entry.Replica, entry.Basis, entry.Outcomes.Span);
             if (entry.Release is { } release)
             {
                 _seniority.Foresee(entry.Replica, RecordHeader.IndexOf(records), release.Build);
@@ -372,7 +372,8 @@ internal sealed class ResultCheck(
         first = ulong.Max(first, last - ulong.Min(last, CommandOutcome.Window - 1));
         return new(action, _group.Shard.Replica, first)
         {
-            Outcomes = [.. Enumerable.Range(0, (int)(last - first) + 1).Select(at => outcomeAt(first + (ulong)at))],
+            Outcomes = Enumerable.Range(0, (int)(last - first) + 1).Select(at => outcomeAt(first + (ulong)at))
+                .ToArray(),
         };
     }
 

@@ -25,6 +25,7 @@ internal sealed class ResultVote(
 
     private readonly GroupContext _group = runtime.Context;
     private readonly VoteCount _count = new(outcomes.Computed, runtime.Options.Protocol.TrustsPeers);
+    private readonly OutcomeArena _offered = new();
     private (ulong First, ulong Attempt) _seen;
 
     /// <summary>The transaction's first entry whose outcome may not be the group's.</summary>
@@ -323,10 +324,11 @@ internal sealed class ResultVote(
     /// <param name="needed">How many members must agree, including this one. HotStuff ignores it.</param>
     private void Offer(HeldTransaction held, int needed)
     {
-        var own = new CommandOutcome[held.Last - _open + 1];
+        _offered.Clear();
+        Memory<CommandOutcome> own = _offered.Take((int)(held.Last - _open + 1));
         for (int i = 0; i < own.Length; i++)
         {
-            own[i] = outcomes.Computed(_open + (ulong)i);
+            own.Span[i] = outcomes.Computed(_open + (ulong)i);
         }
 
         _vote = new(ReleaseAction.Confirm, Self, _open, TrustsPeers ? needed : 0) { Outcomes = own };

@@ -24,7 +24,7 @@ internal sealed class VoteCount(Func<ulong, CommandOutcome> own, bool trustsPeer
     /// <summary>The default if the vote says nothing of that entry.</summary>
     internal static CommandOutcome OutcomeIn(ReleaseEntry vote, ulong index) =>
         index >= vote.Basis && index - vote.Basis < (ulong)vote.Outcomes.Length
-            ? vote.Outcomes[index - vote.Basis]
+            ? vote.Outcomes.Span[(int)(index - vote.Basis)]
             : default;
 
     internal void Clear() => _votes.Clear();

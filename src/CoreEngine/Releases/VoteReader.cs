@@ -13,6 +13,7 @@ internal sealed class VoteReader(GroupContext group, LogWindow window, VoteCount
 {
     private const int EntriesMax = 256;
 
+    private readonly OutcomeArena _arena = new();
     private ulong _first;
 
     /// <summary>No vote up to this index concerns the transaction or a later one. A sole replica's log has few votes,
@@ -30,6 +31,7 @@ internal sealed class VoteReader(GroupContext group, LogWindow window, VoteCount
         _first = first;
         Last = _silentThrough = ulong.Max(_silentThrough, first);
         count.Clear();
+        _arena.Clear();
     }
 
     /// <returns>False if no more entries can be read now.</returns>
@@ -63,7 +65,8 @@ internal sealed class VoteReader(GroupContext group, LogWindow window, VoteCount
         for (; !records.IsEmpty; records = records[RecordHeader.SizeAt(records, out _)..])
         {
             if (ReleaseEntry.IsIn(records, out Entry logged) && logged.Payload is [(byte)ReleaseAction.Confirm, ..]
-                && ReleaseEntry.Read(logged.Payload) is { } vote && vote.Basis + (ulong)vote.Outcomes.Length > _first
+                && ReleaseEntry.Read(logged.Payload, _arena) is { } vote
+                && vote.Basis + (ulong)vote.Outcomes.Length > _first
                 && (group.Options.Protocol.TrustsPeers || IsSigned(vote, logged.Origin.Replica)))
             {
                 count.Add(vote);

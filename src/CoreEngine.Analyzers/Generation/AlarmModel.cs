@@ -46,7 +46,7 @@ internal sealed class AlarmModel(Unit unit, MethodModel method)
             + $"{{ var due = {RowDue}; {call}; "
             + $"if ({machine}.@{_table}.TryGetValue({key}, out row) && {RowDue} <= due) "
             + "throw new global::CoreEngine.CommandRejectedException("
-            + "\"its method must move the due time on, or clear it\"); }";
+            + "\"Its method must move the due time on, or clear it.\"); }";
 
     private static ISymbol? MemberOf(ITypeSymbol? type, string? name) =>
         type.SelfAndBases().Concat(type?.TypeKind == TypeKind.Interface ? type.AllInterfaces : [])

@@ -45,7 +45,7 @@ public sealed partial class InMemoryClockTests
             await Assert.ThrowsAsync<InvalidOperationException>(() => clock.AdvanceAsync(TimeSpan.FromDays(4)));
         Assert.Contains("'Charge' for the row 'broken': No card.", error.Message, StringComparison.Ordinal);
         Assert.Contains("'stuck': Its method must move", error.Message, StringComparison.Ordinal);
-        Assert.Equal(["stuck 0", "sound 2", "sound 4"], EffectsOf(plans));
+        Assert.Equal(["sound 2", "sound 4"], EffectsOf(plans));
         Assert.Equal(Start.AddDays(4), clock.GetUtcNow());
         error = await Assert.ThrowsAsync<InvalidOperationException>(() => clock.AdvanceAsync(TimeSpan.Zero));
         Assert.Contains("'broken'", error.Message, StringComparison.Ordinal);

@@ -26,6 +26,7 @@ public sealed class LogCompressionTests
             3, static options => options with { UncompressedLogBytes = 1024 * 1024 }, group: Options);
         await cluster.LeaderAsync();
         await cluster.StopAsync(3);
+        await cluster.LeaderAsync();
         ulong count = 0;
         var watch = Stopwatch.StartNew();
         while (Compressed(cluster, 1) < 4 || Compressed(cluster, 2) < 4)

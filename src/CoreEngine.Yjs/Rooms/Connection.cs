@@ -234,7 +234,7 @@ internal sealed class Connection(
     private async Task AnswerAsync(byte[] vector)
     {
         await FlushAsync().ConfigureAwait(false);
-        outbox.Add(room.Store.Read(content => content.TryEncodeSince(vector, out byte[] missing)
+        outbox.AddAnswer(room.Store.Read(content => content.TryEncodeSince(vector, out byte[] missing)
             ? Messages.Missing(missing)
             : throw Messages.Malformed("the state vector is invalid")));
     }

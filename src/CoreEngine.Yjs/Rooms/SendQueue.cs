@@ -25,8 +25,11 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
     /// <summary>Queued or being sent. It exceeds the limit by at most <see cref="_largest"/>.</summary>
     private long _bytes;
 
-    /// <summary>The largest message since the queue was last empty. It is exempt, so that any room can load.</summary>
+    /// <summary>The largest message since the queue was last empty. It is exempt, so that any update fits.</summary>
     private long _largest;
+
+    /// <summary>The one answer that is queued outside <see cref="_bytes"/>.</summary>
+    private byte[]? _answer;
 
     internal string? User { get; init; }
 
@@ -56,6 +59,23 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
                 Close(new(CloseReason.SlowReader, $"The client is over {bytesMax} bytes behind (MaxQueuedBytes)."));
             }
 
+            _ = _messages.Writer.TryWrite(message);
+        }
+    }
+
+    /// <summary>Queues what the client asked for. One answer is exempt, because it can repeat a large update that is
+    /// still queued, however fast the client reads.</summary>
+    internal void AddAnswer(byte[] message)
+    {
+        lock (_gate)
+        {
+            if (_answer is not null)
+            {
+                Add(message);
+                return;
+            }
+
+            _answer = message;
             _ = _messages.Writer.TryWrite(message);
         }
     }
@@ -91,7 +111,14 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
 
                 lock (_gate)
                 {
-                    _bytes -= message!.Length + OverheadBytes;
+                    if (message == _answer)
+                    {
+                        _answer = null;
+                    }
+                    else
+                    {
+                        _bytes -= message!.Length + OverheadBytes;
+                    }
                 }
             }
 

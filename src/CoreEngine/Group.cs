@@ -397,9 +397,10 @@ public sealed partial class Group
     /// <summary>Removes from the files of every member whatever the state had lost before this call: the log up to now,
     /// older snapshots, cached replies and the unused space of a SQLite file. It can be called on any replica.
     /// </summary>
-    /// <param name="cancellationToken">Stops the wait, not the erasure.</param>
+    /// <param name="cancellationToken">Stops the wait. An erasure that has been logged continues.</param>
     /// <returns>Committed once all members have finished. Unknown if one is down or blocked: the message names it, and
-    /// it erases as soon as it can. Refused with HotStuff, without snapshots, or if a member is too old.</returns>
+    /// it erases as soon as it can. Refused with HotStuff, without snapshots, if a member is too old, or while a
+    /// state migration is being deployed.</returns>
     /// <remarks>It rewrites the shard's log, so call it once for many deletions. Backups are not changed. The retry of
     /// an earlier command does not run again, but its reply is lost.</remarks>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>

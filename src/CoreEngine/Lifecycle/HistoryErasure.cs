@@ -33,6 +33,7 @@ internal sealed class HistoryErasure(Group group, CancellationToken cancellation
         string? obstacle = FindObstacle()
             ?? await CheckSnapshotsAsync().ConfigureAwait(false)
             ?? await RaiseLevelAsync().ConfigureAwait(false)
+            ?? await new RowErasure(group, cancellationToken).PrepareAsync().ConfigureAwait(false)
             ?? await PrepareAsync().ConfigureAwait(false);
         if (obstacle is not null)
         {

@@ -49,7 +49,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     {
         isQueued = false;
         if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal)
-            || (_screens.Length > 0 && !TryScreen(ref command, terms.Identity, out refusal)))
+            || (_screens.Length > 0 && !TryScreen(ref command, terms, out refusal)))
         {
             return Refused(refusal);
         }
@@ -260,11 +260,11 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     private bool TryScreen(
-        scoped ref ReadOnlySpan<byte> command, scoped in EntryIdentity identity, out Refusal refusal)
+        scoped ref ReadOnlySpan<byte> command, scoped in ProposalTerms terms, out Refusal refusal)
     {
-        foreach (IGroupStage stage in _screens)
+        foreach (IGroupStage stage in terms.SkipsScreens ? [] : _screens)
         {
-            command = stage.Screen(command, identity, out refusal);
+            command = stage.Screen(command, terms.Identity, out refusal);
             if (refusal.Code != RefusalCode.None)
             {
                 return false;

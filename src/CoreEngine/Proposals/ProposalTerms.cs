@@ -11,9 +11,11 @@ namespace CoreEngine.Proposals;
 /// Null for the group's durability. A proposal with an identity always waits for its commit.
 /// </param>
 /// <param name="Mode">The thread on which the caller resumes.</param>
+/// <param name="SkipsScreens">The command is the engine's own, and no caller could propose it.</param>
 internal readonly record struct ProposalTerms(
     EntryIdentity Identity,
     bool IsRetried = false,
     Session? Owner = null,
     Model.Durability? Level = null,
-    ResumeMode Mode = ResumeMode.Pool);
+    ResumeMode Mode = ResumeMode.Pool,
+    bool SkipsScreens = false);

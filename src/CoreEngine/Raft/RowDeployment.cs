@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Context;
@@ -91,19 +90,6 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
 
     private static (ulong, ulong) RankOf(LedgerMember member) => (member.ChangedAt, member.Index);
 
-    /// <returns>Null for a member that has paused, or whose catalog only a later CoreEngine reads.</returns>
-    private static RowCatalog? CatalogOf(Release release)
-    {
-        try
-        {
-            return release.Rows.Length > Release.Paused.Length ? RowCatalog.Parse(release.Rows) : null;
-        }
-        catch (InvalidDataException)
-        {
-            return null;
-        }
-    }
-
     private bool IsSenior(uint one, uint other) => Find(one) is { } senior && Find(other) is { } junior
         && RankOf(senior).CompareTo(RankOf(junior)) < 0;
 
@@ -134,7 +120,7 @@ internal sealed class RowDeployment(ShardContext shard, GroupRuntime group, RowM
             return known;
         }
 
-        RowCatalog? catalog = CatalogOf(member.Release);
+        RowCatalog? catalog = RowCatalog.Of(member.Release);
         return new(member.Replica, member.Release.Rows, catalog)
         {
             Reader = catalog is null ? null : new(member.Replica, rows.Schema.Own, catalog),

@@ -2,6 +2,9 @@
 // Method: whole engines in virtual time, and a search of their directories' bytes.
 using System;
 using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Tests.Rows;
+using CoreEngine.Typed.Rows;
 using Xunit;
 using static CoreEngine.Tests.Erasure.NotesCluster;
 
@@ -32,6 +35,63 @@ public sealed class RowErasureTests
         Assert.Empty(FileSearch.Find(cluster.Root.Path, Secret));
         Assert.Equal(CommandStatus.ReplyLost, (await customers.ForgetAsync(Secret, key)).Status);
         Assert.Equal(Kept, (await customers.ForgetAsync(Kept)).Reply);
+    }
+
+    [SimulatedFact]
+    public async Task What_a_migration_removes_leaves_every_file_once_no_release_needs_it()
+    {
+        const int Rows = (2 * MigrationSweep.RowsMax) + 7;
+        await using var cluster = new DiskCluster(3);
+        foreach (uint id in cluster.Replicas)
+        {
+            _ = await cluster.StartEngineAsync(id);
+            _ = await cluster.StartGroupAsync(id, new Wallets.WithCards(), GroupOptions.Raft());
+        }
+
+        _ = await cluster.RetryAsync(
+            () => cluster.Group(3).As<Wallets.WithCards>().FillAsync(Rows, Secret),
+            static it => it.Status == CommandStatus.Applied);
+        await DeployAsync(1);
+        await DeployAsync(2);
+        foreach (uint id in cluster.Replicas)
+        {
+            ReplicaChangeResult early = await cluster.Group(id).EraseHistoryAsync();
+            Assert.Equal(Outcome.Refused, early.Outcome);
+            Assert.Contains("Finish the deployment", early.Message);
+        }
+
+        Assert.Equal(Secret, (await cluster.Group(3).As<Wallets.WithCards>().CardOfAsync(Rows - 1)).Value);
+        await DeployAsync(3);
+        uint follower = 1 + (await cluster.Group(1).WaitForLeaderAsync() % 3);
+        _ = (await cluster.Group(follower).EraseHistoryAsync()).EnsureSuccess();
+
+        Assert.Empty(FileSearch.Find(cluster.Root.Path, Secret));
+        await DeployAsync(1);
+        Assert.Equal(2 * Rows, (await cluster.Group(1).As<Wallets.WithoutCards>().CountMigratedOnceAsync()).Value);
+
+        async Task DeployAsync(uint id)
+        {
+            await cluster.StopAsync(id);
+            _ = await cluster.StartEngineAsync(id);
+            _ = await cluster.StartGroupAsync(id, new Wallets.WithoutCards(), GroupOptions.Raft());
+            await Ambient.Delay(TimeSpan.FromSeconds(3));
+        }
+    }
+
+    [SimulatedFact]
+    public async Task A_migration_that_throws_refuses_the_erasure_and_a_repeat_skips_no_row()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Wallets.WithCards(), replicas: 1);
+        _ = (await cluster[1].As<Wallets.WithCards>().FillAsync(9, Secret)).EnsureSuccess();
+        int left = int.MaxValue;
+        Group group = await cluster.RestartAsync(1, new Wallets.WithoutCards(() => left-- <= 0));
+        Assert.Equal(18, (await group.As<Wallets.WithoutCards>().CountMigratedOnceAsync()).Value);
+
+        left = 5;
+        Assert.Contains("could not be migrated", (await group.EraseHistoryAsync()).Message);
+        left = int.MaxValue;
+        _ = (await group.EraseHistoryAsync()).EnsureSuccess();
+        Assert.Equal(0, Wallets.CountStored(group, Secret));
     }
 }
 

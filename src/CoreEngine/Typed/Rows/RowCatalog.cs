@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Text;
 using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Typed.Rows;
@@ -68,6 +69,24 @@ internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[]
             ? new(version, fields, tables)
             : throw new InvalidDataException("The catalog of the rows is malformed, or is from a later CoreEngine.");
     }
+
+    /// <returns>Null for a member that has paused, or whose catalog only a later CoreEngine reads.</returns>
+    internal static RowCatalog? Of(Release release)
+    {
+        try
+        {
+            return release.Rows.Length > Release.Paused.Length ? Parse(release.Rows) : null;
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Compares two releases, for the fields and the tables that both have.</summary>
+    internal bool HasSameMigrations(RowCatalog other) => Fields.Migrations == other.Fields.Migrations
+        && Array.TrueForAll(Tables, table => Array.TrueForAll(
+            other.Tables, it => it.Name != table.Name || it.Shapes[0].Migrations == table.Shapes[0].Migrations));
 
     internal byte[] ToBytes()
     {

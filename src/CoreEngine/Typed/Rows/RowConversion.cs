@@ -28,7 +28,10 @@ internal sealed class RowConversion
     /// <summary>Every row fits, so none has to be checked.</summary>
     internal bool IsTotal => _fit.IsTotal && _migrations is [] && _lack is null;
 
-    private bool IsRewritten => _migrations is not [] || _fit.ChangesComparers;
+    /// <summary>Only then can a stored row have data that this release does not see.</summary>
+    internal bool Migrates => _migrations is not [];
+
+    private bool IsRewritten => Migrates || _fit.ChangesComparers;
 
     /// <summary>Returns what the codec can read, for a row that has no loss.</summary>
     /// <exception cref="InvalidDataException">It has one.</exception>

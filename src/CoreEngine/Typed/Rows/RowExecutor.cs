@@ -29,6 +29,7 @@ internal sealed class RowExecutor
     private readonly RowTransaction _transaction;
     private readonly ulong _group;
     private readonly Func<int, Refusal> _chargeMemory;
+    private readonly MigrationSweep _sweep = new();
     private readonly CommandRandom _random = new();
     private readonly DecompressedCommands _commands = new();
     private readonly ArrayBufferWriter<byte> _reply = new();
@@ -177,13 +178,17 @@ internal sealed class RowExecutor
         {
             _schema.Fields.Load(fields, _instance);
             _reply.ResetWrittenCount();
-            if (raisedTo is null)
+            if (raisedTo is not null)
             {
-                _instance.Run(command, context, _reply);
+                _instance.Raise(Version, context);
+            }
+            else if (command.IsEmpty)
+            {
+                _sweep.Run(_transaction, _reply);
             }
             else
             {
-                _instance.Raise(Version, context);
+                _instance.Run(command, context, _reply);
             }
 
             WriteChanges(_transaction.Unreadable is { } caught ? throw caught : fields, mayRefuse: raisedTo is null);

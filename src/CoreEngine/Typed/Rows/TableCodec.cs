@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Typed.Codecs;
 
@@ -33,6 +34,9 @@ internal abstract class TableCodec(RowSchema schema, string name, bool ignoresCa
     /// <summary>Writes a stored row in this release's shape, which has the given position.</summary>
     internal abstract void Rewrite(
         ReadOnlySpan<byte> stored, in TablePlace place, int shape, ArrayBufferWriter<byte> output);
+
+    /// <summary>Assigns a row to its own key, which stores it in this release's shape.</summary>
+    internal abstract void Assign(RowTransaction transaction, ReadOnlySpan<byte> storedKey);
 
     internal abstract TableWork CreateWork(RowTransaction transaction);
 
@@ -69,6 +73,14 @@ internal sealed class TableCodec<TKey, TRow>(
     internal override void Rewrite(
         ReadOnlySpan<byte> stored, in TablePlace place, int shape, ArrayBufferWriter<byte> output) =>
         WriteRow(output, ReadRow(stored, place, out _), shape, new(ReferenceEqualityComparer.Instance));
+
+    internal override void Assign(RowTransaction transaction, ReadOnlySpan<byte> storedKey)
+    {
+        var work = (TableWork<TKey, TRow>)transaction.Open(this);
+        TKey key = ReadKey(storedKey, out _);
+        bool isAssigned = work.TryGet(key, out TRow? row) && work.TrySet(key, row, replaces: true);
+        Invariant.Holds(isAssigned);
+    }
 
     internal override TableWork CreateWork(RowTransaction transaction) => new TableWork<TKey, TRow>(this, transaction);
 

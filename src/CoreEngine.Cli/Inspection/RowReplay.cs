@@ -32,7 +32,7 @@ internal sealed class RowReplay : IRowState
     private ReleaseLedger _ledger = new();
 
     /// <summary>The parts of a transaction whose last entry is still to come.</summary>
-    private readonly ByteBuffer _parts = new();
+    private readonly List<byte[]> _parts = [];
 
     internal RowReplay()
     {
@@ -42,7 +42,7 @@ internal sealed class RowReplay : IRowState
 
     public ulong Position => Rows.Position;
 
-    public bool IsBeginning => Position == 0 && _parts.Length > 0;
+    public bool IsBeginning => Position == 0 && _parts.Count > 0;
 
     public bool NeedsWorker => false;
 
@@ -90,7 +90,7 @@ internal sealed class RowReplay : IRowState
         await _state.Writer.CompleteAsync();
         RowSnapshot? snapshot = await _snapshot;
         (Index, Rows) = (index, snapshot?.Rows is { Position: > 0 } rows ? rows : Rows);
-        Array.ForEach(snapshot?.Parts ?? [], part => _parts.Raw(part));
+        _parts.AddRange(snapshot?.Parts ?? []);
         _ledger = ReleaseLedger.Read(_releases.Written)
             ?? throw new InvalidDataException("The snapshot's releases are malformed.");
         if (_sessions.Count > 0)
@@ -133,29 +133,14 @@ internal sealed class RowReplay : IRowState
 
     /// <summary>Follows <see cref="RowMachine.Apply"/>, but leaves out an outbox's effects.</summary>
     /// <returns>The reply.</returns>
-    private ReadOnlySpan<byte> Apply(ResultHead head, scoped ReadOnlySpan<byte> body)
+    private ReadOnlySpan<byte> Apply(ResultHead head, ReadOnlySpan<byte> body)
     {
-        bool isPart = head.Kind is ResultKind.FirstPart or ResultKind.Part;
-        if (!isPart && !(head.IsTransaction && head.Follows(Position)))
+        if (!TransactionReader.TryRead(
+            head, body, Position, _parts, out ReadOnlySpan<byte> reply, out _, out ReadOnlySpan<byte> changes))
         {
             return default;
         }
 
-        if (head.Kind is ResultKind.FirstPart or ResultKind.Whole)
-        {
-            _parts.Clear();
-        }
-
-        _parts.Raw(body);
-        if (isPart)
-        {
-            return default;
-        }
-
-        var reader = new ByteReader(_parts.Written);
-        _ = reader.TryBytes(int.MaxValue, out ReadOnlySpan<byte> reply);
-        ReadOnlySpan<byte> changes = reader.Rest;
-        _ = RowEffects.Take(ref changes);
         Rows.Apply(changes);
         _parts.Clear();
         Rows.Position++;

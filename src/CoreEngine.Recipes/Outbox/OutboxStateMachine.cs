@@ -81,8 +81,12 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     protected virtual ulong ApplicationHash => 0;
 
     /// <inheritdoc/>
-    protected sealed override ulong StateHash =>
-        (RowState is { HasBegun: true } or { HasTables: true } ? 0 : ApplicationHash) ^ Backlog.Digest;
+    protected sealed override ulong StateHash => Backlog.Digest ^ RowState switch
+    {
+        { HasBegun: true } => 0,
+        { HasTables: true } => RowState.FormerHash,
+        _ => ApplicationHash,
+    };
 
     private protected FormerState? FormerState { get; init; }
 

@@ -10,4 +10,9 @@ internal interface IRowState : IOffloadingMachine
     /// <summary>The first transaction has been applied in part. A snapshot could still have a deterministic class's
     /// format, which has no place for the parts.</summary>
     bool IsBeginning { get; }
+
+    /// <summary>The state machine has read a snapshot that was captured with this digest.</summary>
+    void Restored(ulong digest)
+    {
+    }
 }

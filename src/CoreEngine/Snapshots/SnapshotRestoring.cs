@@ -312,6 +312,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 : _store.RestoreAsync(File.Manifest.Index, reader, _cancellation.Token);
             await restore.ConfigureAwait(false);
             _machineError = reader.Error;
+            (_group.Machine as ITypedMachine)?.Rows?.Restored(File.Manifest.StateDigest);
             _digest = _group.Machine.StateDigest;
         }
         catch (Exception error)

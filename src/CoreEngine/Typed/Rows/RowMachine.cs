@@ -69,6 +69,9 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <summary>Its state is a <see cref="FormerSnapshot"/>, which only the first transaction may change.</summary>
     internal bool HasImported => _imported is not null;
 
+    /// <summary>The application's part of that snapshot's digest, which no code can compute from tables.</summary>
+    internal ulong FormerHash { get; private set; }
+
     /// <summary>It cannot have the state, because it has tables and the log has a command for every replica.</summary>
     internal bool HasMetCommand { get; private set; }
 
@@ -96,6 +99,9 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     public void WorkerReturned()
     {
     }
+
+    public void Restored(ulong digest) =>
+        FormerHash = HasImported ? digest ^ ((IStateMachine)host).StateDigest : 0;
 
     /// <summary>Returns the committed state, which any thread can then read.</summary>
     /// <exception cref="Codecs.UnserializableException">The instance's state cannot be stored.</exception>
@@ -138,22 +144,13 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <returns>The reply, valid until the next entry.</returns>
     internal ReadOnlySpan<byte> Apply(ResultHead head, ReadOnlySpan<byte> body, scoped in CommittedEntry entry)
     {
-        if (head.Kind is ResultKind.FirstPart or ResultKind.Part)
-        {
-            _parts = head.Kind == ResultKind.FirstPart ? [] : _parts;
-            _parts.Add(body.ToArray());
-            return default;
-        }
-
-        if (!head.IsTransaction || !head.Follows(Position))
+        if (!TransactionReader.TryRead(
+            head, body, Position, _parts, out ReadOnlySpan<byte> reply, out ReadOnlySpan<byte> effects,
+            out ReadOnlySpan<byte> changes))
         {
             return default;
         }
 
-        var reader = new ByteReader(head.Kind == ResultKind.Last ? JoinParts() : body);
-        _ = reader.TryBytes(int.MaxValue, out ReadOnlySpan<byte> reply);
-        ReadOnlySpan<byte> changes = reader.Rest;
-        ReadOnlySpan<byte> effects = RowEffects.Take(ref changes);
         if (!effects.IsEmpty || Position == 0)
         {
             RowEffects.RequireSameKind(Effects, isStored: !effects.IsEmpty);
@@ -220,7 +217,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     internal async Task RestoreAsync(
         PipeReader reader, Func<PipeReader, Task> restoreFormer, CancellationToken cancellationToken)
     {
-        (_imported, schema.Imported, HasMetCommand) = (null, null, false);
+        (_imported, schema.Imported, HasMetCommand, FormerHash) = (null, null, false, 0);
         HasFormerState = !await TryRestoreAsync(reader, cancellationToken).ConfigureAwait(false);
         if (HasFormerState)
         {
@@ -285,12 +282,5 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         rows.PutOnly(RowVersion.CatalogTree, catalog.ToBytes(), changes);
         rows.PutOnly(RowVersion.FieldTree, json.WrittenSpan, changes);
         return rows;
-    }
-
-    private ReadOnlySpan<byte> JoinParts()
-    {
-        var whole = new ByteBuffer(_parts.Count * _parts[0].Length);
-        _parts.ForEach(part => whole.Raw(part));
-        return whole.Written;
     }
 }

@@ -44,7 +44,7 @@ internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
 
     internal string Writes => field ??= Conversion("WritesCommandsWith", "System.ReadOnlySpan<byte>");
 
-    /// <summary>Binds a type anew, because by default the compiler does not load other assemblies' private fields.
+    /// <summary>Binds a type again, because by default the compiler does not load other assemblies' private fields.
     /// </summary>
     internal static Unit Of(Compilation source, SyntaxNode declaration, CancellationToken token)
     {

@@ -11,7 +11,7 @@ using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Raft;
 
-/// <summary>Gives up the leader's jobs that do not end, and decides what fails because of them.</summary>
+/// <summary>Abandons the leader's jobs that do not end, and decides what fails because of them.</summary>
 /// <remarks>Heartbeats continue during such a job, so no election would end it. Shard's thread only.</remarks>
 internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
 {
@@ -21,7 +21,7 @@ internal sealed class CommandWatchdog(ShardContext shard, GroupRuntime group)
     /// <summary>An overdue command gets this long to return by itself.</summary>
     private const long StuckNs = 2_000_000_000;
 
-    /// <summary>The jobs that were given up and have not returned. Each holds a thread.</summary>
+    /// <summary>The abandoned jobs that have not returned. Each holds a thread.</summary>
     private readonly List<ExecutionJob> _abandoned = [];
     private long _stuckAtNs = long.MaxValue;
 

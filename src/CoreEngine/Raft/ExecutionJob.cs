@@ -42,7 +42,7 @@ internal record struct PlannedCall(ReadOnlyMemory<byte> Proposal, CallPlan Plan)
     internal Refusal Refusal { get; set; }
 }
 
-/// <summary>Runs a few milliseconds of calls on a worker. It is reused, unless it was given up.</summary>
+/// <summary>Runs a few milliseconds of calls on a worker. It is reused, unless it was abandoned.</summary>
 internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThreadPoolWorkItem
 {
     /// <summary>The first results should not wait for all the others.</summary>

@@ -64,7 +64,7 @@ internal sealed class RowTransaction(RowSchema schema, bool isQuery)
         RuntimeHelpers.EnsureSufficientExecutionStack();
         if (_isAbandoned)
         {
-            throw new OperationCanceledException("The command has been given up, and can no longer use a table.");
+            throw new OperationCanceledException("The command has been cancelled, and can no longer use a table.");
         }
 
         if (_tables.Length <= table.Ordinal)

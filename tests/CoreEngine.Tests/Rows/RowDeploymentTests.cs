@@ -107,6 +107,31 @@ public sealed class RowDeploymentTests
     }
 
     [SimulatedFact]
+    public async Task A_write_that_was_rolled_back_leaves_no_absent_member_behind()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Shop.First());
+        await DeployAsync(cluster, static () => new Shop.Renamed());
+        await DeployAsync(cluster, 2, new Shop.First());
+        await DeployAsync(cluster, 3, new Shop.First());
+        await LeadAsync(cluster, 1);
+        IGroup<Shop.Renamed> shop = cluster[1].As<Shop.Renamed>();
+        await cluster.Engines[2].DisposeAsync();
+        await Ambient.Delay(TimeSpan.FromSeconds(10));
+        Assert.Equal(new(RefusalCode.NotDeployed, 3), (await shop.PutAsync("noted", 1)).Receipt.Refusal);
+
+        // The calls keep the leader's executor, and with it what it knows of replica 2.
+        Task restart = cluster.RestartAsync(2, new Shop.First());
+        for (int call = 0; call < 50; call++)
+        {
+            _ = (await shop.PutAsync("ann", call)).EnsureSuccess();
+            await Ambient.Delay(100);
+        }
+
+        await restart;
+        Assert.Equal(new(RefusalCode.NotDeployed, 2), (await shop.PutAsync("noted", 1)).Receipt.Refusal);
+    }
+
+    [SimulatedFact]
     public async Task A_new_table_gets_its_initial_rows_once_every_member_has_it()
     {
         await using RowCluster cluster = await StartAsync();

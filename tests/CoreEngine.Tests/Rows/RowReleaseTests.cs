@@ -85,6 +85,19 @@ public sealed class RowReleaseTests
     }
 
     [SimulatedFact]
+    public async Task An_assigned_row_loses_what_a_migration_removes_and_a_read_one_does_not()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        _ = (await (await OpenAsync(cluster, new Wallets.WithCards())).FillAsync(2, "Visa")).EnsureSuccess();
+        IGroup<Wallets.WithoutCards> wallets = await OpenAsync(cluster, new Wallets.WithoutCards());
+
+        Assert.Equal(1, (await wallets.LookAsync(0)).Reply);
+        Assert.Equal(4, Wallets.CountStored(wallets.Group, "Visa"));
+        _ = (await wallets.AssignAsync(0)).EnsureSuccess();
+        Assert.Equal(3, Wallets.CountStored(wallets.Group, "Visa"));
+    }
+
+    [SimulatedFact]
     public async Task An_unreadable_row_is_no_result_of_a_command_that_catches_it()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);

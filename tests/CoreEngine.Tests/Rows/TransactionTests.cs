@@ -5,6 +5,9 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed.Rows;
 using Xunit;
 
 namespace CoreEngine.Tests.Rows;
@@ -88,6 +91,32 @@ public sealed class TransactionTests
         CommandResult<Guid> later = await cluster[1].As<Bank>().TransferAsync("house", "c0", 1, KeyOf(0));
         Assert.NotEqual(results[0].Reply, later.Reply);
         Assert.Equal(11, runs.Count);
+    }
+
+    [SimulatedFact]
+    public async Task A_transaction_from_another_state_takes_no_effect()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Hoard());
+        Group leader = cluster[await cluster.LeaderAsync()];
+        IGroup<Hoard> hoard = leader.As<Hoard>();
+        _ = (await hoard.FillAsync("ann", 1)).EnsureSuccess();
+        ulong basis = hoard.Machine.RowState!.Position;
+        _ = (await hoard.FillAsync("bob", 1)).EnsureSuccess();
+
+        // It was computed before the last call, and would clear the table.
+        (ByteBuffer transaction, ByteBuffer entry) = (new(), new());
+        transaction.Bytes([]);
+        RowChanges.Begin(transaction, RowVersion.FirstTable, RowChange.Clear, []);
+        ResultWriter.WriteTransaction(entry, default, basis, transaction.Written);
+        int accepted = 0;
+        leader.Runtime.Inbox.Post(
+            () => accepted = ((IRaftCore)leader.Runtime.Core)
+                .Propose(new(entry.Written) { AllowsResults = true }, leader.Runtime.Outputs).Accepted,
+            static _ => { });
+        await Ambient.Delay(TimeSpan.FromSeconds(5));
+
+        Assert.Equal((1, 3), (accepted, (await hoard.FillAsync("eve", 1)).Reply));
+        cluster.AssertHealthy();
     }
 
     [SimulatedFact]

@@ -4,6 +4,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
@@ -29,6 +30,16 @@ public sealed class UnrulyCommandTests
             Enumerable.Range(0, 6).Select(static at => at % 2 == 0 ? CommandStatus.Rejected : CommandStatus.Applied),
             results.Select(static it => it.Status));
         Assert.Equal(3, results[^1].Reply);
+    }
+
+    [SimulatedFact]
+    public async Task A_table_fails_a_call_whose_stack_is_nearly_full()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Hoard(), replicas: 1);
+        IGroup<Hoard> hoard = cluster[1].As<Hoard>();
+
+        Assert.Equal(CommandStatus.Rejected, (await hoard.DescendAsync()).Status);
+        Assert.Equal(1, (await hoard.FillAsync("ann", 1)).Reply);
     }
 
     [SimulatedFact]
@@ -168,6 +179,10 @@ internal sealed partial class Hoard
 
     [Command]
     public int Note(int length) => (_note = new('x', length)).Length;
+
+    /// <summary>It stops short of an overflow, so that a missing check fails the test and not its process.</summary>
+    [Command]
+    public int Descend() => RuntimeHelpers.TryEnsureSufficientExecutionStack() ? 1 + Descend() : Fill("deep", 1);
 
     [Command]
     public int Recurse(int depth) => depth == 0 ? _note.Length : 1 + Recurse(depth - 1);

@@ -40,8 +40,8 @@ internal static class SqlChecks
                 Expect("1", (await group.SelectAsync(sql)).Value, sql);
             }
 
-            // SQL that does not compile stops the replica.
-            await CheckAsync("SELECT missing FROM t", "Unknown");
+            // SQL that does not compile fails only its command.
+            await CheckAsync("SELECT missing FROM t", "Rejected");
         }
     }
 

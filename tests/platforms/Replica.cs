@@ -14,6 +14,7 @@ if (args is ["sql"])
 if (args is ["replicated"])
 {
     await ReplicatedChecks.RunAsync();
+    await TableChecks.RunAsync();
     return;
 }
 

@@ -49,7 +49,7 @@ internal static class ReplicatedChecks
         Expect(await depot.WatchReportAsync(timeout.Token).AnyAsync(it => it.Inspections == inspections), "an alarm");
     }
 
-    private static void Expect(bool holds, string what)
+    public static void Expect(bool holds, string what)
     {
         if (!holds)
         {

@@ -4,6 +4,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Generated;
 using CoreEngine.Recipes.Outbox;
+using Microsoft.AspNetCore.Mvc.Testing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Xunit;
@@ -60,15 +61,19 @@ public sealed partial class InMemoryClockTests
     }
 
     [Fact]
-    public async Task A_host_follows_a_registered_test_clock()
+    public async Task A_web_application_follows_a_registered_test_clock()
     {
         await using var clock = new InMemoryClock(Start);
-        using IHost host = await StartAsync(clock);
-        IGroup<Plans> plans = host.Services.GetRequiredService<IGroup<Plans>>();
+        await using var factory = new WebApplicationFactory<Program>();
+        WebApplicationFactory<Program> app = factory.WithWebHostBuilder(web => web
+            .UseInMemoryCoreEngine()
+            .ConfigureServices(services => services.AddSingleton<TimeProvider>(clock)
+                .Select(static it => it.ImplementationInstance).OfType<CoreEngineBuilder>().Single()
+                .AddGroup<Plans>("plans")));
+        IGroup<Plans> plans = app.Services.GetRequiredService<IGroup<Plans>>();
         _ = (await plans.SubscribeAsync("ann", 30)).EnsureSuccess();
         await clock.AdvanceAsync(TimeSpan.FromDays(61));
         Assert.Equal(["ann 30", "ann 60"], EffectsOf(plans));
-        await host.StopAsync();
     }
 
     [Fact]

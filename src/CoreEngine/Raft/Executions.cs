@@ -21,7 +21,8 @@ namespace CoreEngine.Raft;
 internal sealed class Executions(
     ShardContext shard, GroupRuntime group, IRaftCore core, RowMachine rows, Forwarding forwarding)
 {
-    private const int JobCallsMax = 1024;
+    /// <summary>While larger jobs run, the other threads have too little to replicate and apply.</summary>
+    private const int JobCallsMax = 512;
 
     /// <summary>An idle executor is dropped, because it has its own copy of each page that it has written.</summary>
     private const long IdleNs = 1_000_000_000;

@@ -180,8 +180,33 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         }
     }
 
+    /// <summary>All calls of a transactional class count as forwarded, and each would miss the CPU's cache.</summary>
+    private void PrefetchForwarded(ReadOnlySpan<byte> records)
+    {
+        for (ReadOnlySpan<byte> rest = records; !rest.IsEmpty; rest = rest[RecordHeader.SizeAt(rest, out _)..])
+        {
+            if (EntryCodec.OriginOf(rest) is var origin && origin.Replica == group.Shard.Replica)
+            {
+                proposals.Slots.PrefetchSource(origin.Correlation);
+            }
+        }
+
+        for (ReadOnlySpan<byte> rest = records; !rest.IsEmpty; rest = rest[RecordHeader.SizeAt(rest, out _)..])
+        {
+            if (EntryCodec.OriginOf(rest) is var origin && origin.Replica == group.Shard.Replica)
+            {
+                proposals.Slots.Find(origin.Correlation)?.PrefetchDetails();
+            }
+        }
+    }
+
     private void DecideForwarded(ReadOnlySpan<byte> records)
     {
+        if (sessions.Rows is not null)
+        {
+            PrefetchForwarded(records);
+        }
+
         while (!records.IsEmpty)
         {
             RecordHeader header = RecordHeader.Read(records);

@@ -43,6 +43,17 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool pool,
         return Has(slot) && pool.CellOf(slot).IsOpen((uint)(correlation >> 32)) ? pool.At(slot) : null;
     }
 
+    /// <summary>Starts to load what <see cref="Find"/> reads and returns.</summary>
+    internal void PrefetchSource(ulong correlation)
+    {
+        int slot = unchecked((int)correlation);
+        if (Has(slot))
+        {
+            Threading.Prefetch.Value(ref pool.CellOf(slot));
+            Threading.Prefetch.Object(pool.At(slot), ProposalSource.Bytes);
+        }
+    }
+
     /// <summary>The cell of a proposal from this replica's own queue. The slot may have been reused since.</summary>
     internal ref ProposalCell CellOf(ulong correlation) => ref pool.CellOf(unchecked((int)correlation));
 

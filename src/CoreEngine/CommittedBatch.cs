@@ -28,6 +28,8 @@ public readonly ref struct CommittedBatch
     /// <summary>The number of entries, including the engine's own.</summary>
     public int Count { get; }
 
+    internal ReadOnlySpan<byte> Records => _records;
+
     /// <summary>Returns an enumerator over the application's commands.</summary>
     public Enumerator GetEnumerator() => new(_records, _progress);
 

@@ -76,6 +76,17 @@ internal static unsafe class Prefetch
         }
     }
 
+    internal static void Bytes(ReadOnlySpan<byte> bytes)
+    {
+        fixed (byte* start = bytes)
+        {
+            for (int i = 0; Sse.IsSupported && i < bytes.Length; i += LineBytes)
+            {
+                Sse.Prefetch0(start + i);
+            }
+        }
+    }
+
     /// <summary>Prefetches the start of a caller's buffer.</summary>
     /// <remarks>
     /// Assumes that the first word of a <see cref="Memory{T}"/> is its object. Otherwise the hint is wasted.

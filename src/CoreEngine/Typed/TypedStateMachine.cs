@@ -283,8 +283,10 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IReleasedMac
         in CommittedBatch batch, ref ReplyWriter replies, Func<TCommand, CommandContext, TReply> apply)
     {
         long allocated = GC.GetAllocatedBytesForCurrentThread();
+        var ahead = new Typed.Rows.RowPreloader(batch.Records);
         foreach (CommittedEntry entry in batch)
         {
+            RowState?.Preload(ref ahead, entry.Index);
             if (RowState is not { } rows || !TryApplyResult(rows, entry, ref replies))
             {
                 replies.ReplyTyped(entry, ApplyOne(entry, replies.IsWanted, apply));

@@ -59,4 +59,38 @@ public sealed class RowTreeTests
             Assert.False(up.Exists || down.Exists);
         }
     }
+
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(2, 5)]
+    [InlineData(3, 40)]
+    public void Keys_with_shared_parts_of_any_length_are_found(int seed, int sharedBytes)
+    {
+        var random = new Random(seed);
+        var order = Comparer<byte[]>.Create(static (left, right) => left.SequenceCompareTo(right));
+        (RowTree tree, List<byte[]> model) = (new(), []);
+        byte[] Part(int most) => random.GetItems<byte>([0, 1, 255], random.Next(most + 1));
+        byte[] NextKey() => [.. Part(2), .. new byte[random.Next(4) == 0 ? 0 : sharedBytes], .. Part(8)];
+        for (int step = 0; step < 12_000; step++)
+        {
+            byte[] key = NextKey();
+            int found = model.BinarySearch(key, order);
+            int at = found < 0 ? ~found : found;
+            (RowPlace from, RowPlace before) = (tree.From(key), tree.Before(key));
+            Assert.Equal(model.ElementAtOrDefault(at), from.Exists ? from.Key.ToArray() : null);
+            Assert.Equal(model.ElementAtOrDefault(at - 1), before.Exists ? before.Key.ToArray() : null);
+            _ = step % 500 == 0 ? tree.Fork() : null;
+            if (random.Next(10) < (step < 6000 ? 1 : 9) && model.Count > 0)
+            {
+                at = random.Next(model.Count);
+                tree.Remove(model[at]);
+                model.RemoveAt(at);
+            }
+            else if (found < 0)
+            {
+                tree.Put(key, [1]);
+                model.Insert(at, key);
+            }
+        }
+    }
 }

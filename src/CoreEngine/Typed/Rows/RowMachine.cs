@@ -141,6 +141,9 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         }
     }
 
+    /// <inheritdoc cref="RowPreloader.Reach"/>
+    internal void Preload(ref RowPreloader batch, ulong index) => batch.Reach(index, _rows);
+
     /// <returns>The reply, valid until the next entry.</returns>
     internal ReadOnlySpan<byte> Apply(ResultHead head, ReadOnlySpan<byte> body, scoped in CommittedEntry entry)
     {

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Typed.Rows;
 
@@ -11,15 +12,24 @@ namespace CoreEngine.Typed.Rows;
 /// </remarks>
 internal sealed class RowPage(long owner, bool isLeaf, int capacity)
 {
+    /// <summary>A child can split into several pages before its parent does.</summary>
+    internal const int Slots = CountMax + 8;
+
     private const int CountMax = 32;
     private const int BytesMax = 4096;
-
-    /// <summary>A child can split into several pages before its parent does.</summary>
-    private const int Slots = CountMax + 8;
     private const int LengthBytes = sizeof(ushort);
+
+    /// <summary>The object without its arrays, and a cache line for its alignment.</summary>
+    private const int ObjectBytes = 384 + 64;
+    private const int PrefetchedKeyBytes = 128;
+    private const int PrefetchedRowBytes = 256;
 
     private byte[] _bytes = new byte[capacity];
     private Offsets _offsets;
+    private KeyHeads _heads;
+
+    /// <summary>All keys that are in use share at least so many bytes at their start.</summary>
+    private int _prefixBytes;
 
     /// <summary>The tree that may change the page. Any other copies it first.</summary>
     internal long Owner => owner;
@@ -36,6 +46,9 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
 
     private int Used => _offsets[Count];
 
+    /// <summary>The first slot whose key is in use.</summary>
+    private int First => Children is null ? 0 : 1;
+
     internal ReadOnlySpan<byte> KeyAt(int slot)
     {
         ReadOnlySpan<byte> record = _bytes.AsSpan(_offsets[slot]);
@@ -47,7 +60,19 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     /// <summary>The first slot whose key is at least this one, or <see cref="Count"/>.</summary>
     internal int Search(ReadOnlySpan<byte> key, out bool isEqual)
     {
-        (int low, int high, isEqual) = (Children is null ? 0 : 1, Count, false);
+        (int first, isEqual) = (First, false);
+        if (Count <= first)
+        {
+            return first;
+        }
+
+        ReadOnlySpan<byte> prefix = KeyAt(first)[.._prefixBytes];
+        if (!key.StartsWith(prefix))
+        {
+            return key.SequenceCompareTo(prefix) < 0 ? first : Count;
+        }
+
+        (int low, int high) = _heads.Find(KeyHeads.Of(key[_prefixBytes..]), first, Count);
         while (low < high)
         {
             int middle = (low + high) >> 1;
@@ -67,6 +92,29 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     /// <summary>The slot of the child whose range has a key.</summary>
     internal int ChildOf(ReadOnlySpan<byte> key) => Search(key, out bool isEqual) - (isEqual ? 0 : 1);
 
+    /// <summary>Loads all cache lines of the object at once, which a search would miss one after another.</summary>
+    internal RowPage Prefetched()
+    {
+        Prefetch.Object(this, ObjectBytes);
+        return this;
+    }
+
+    /// <summary>Starts to load what a search for a key will probably read, without waiting for any key.</summary>
+    /// <returns>The child in which it will probably continue; null in a leaf.</returns>
+    internal RowPage? Preload(ReadOnlySpan<byte> key)
+    {
+        uint head = KeyHeads.Of(key[int.Min(_prefixBytes, key.Length)..]);
+        int slot = int.Max(_heads.Find(head, First, Count).End - 1, 0);
+        if (Children is { } children)
+        {
+            Prefetch.Object(_bytes, PrefetchedKeyBytes);
+            return children[slot].Prefetched();
+        }
+
+        Prefetch.Bytes(_bytes.AsSpan(_offsets[slot], int.Min(Used - _offsets[slot], PrefetchedRowBytes)));
+        return null;
+    }
+
     internal void Insert(int slot, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowPage? child = null)
     {
         Span<int> offsets = _offsets;
@@ -78,6 +126,16 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
         BinaryPrimitives.WriteUInt16LittleEndian(record, (ushort)key.Length);
         key.CopyTo(record[LengthBytes..]);
         value.CopyTo(record[(LengthBytes + key.Length)..]);
+        Span<uint> heads = _heads;
+        heads[slot..(Count - 1)].CopyTo(heads[(slot + 1)..]);
+        if (slot >= First && CommonPrefixBytes() == _prefixBytes)
+        {
+            heads[slot] = KeyHeads.Of(key[_prefixBytes..]);
+        }
+        else
+        {
+            ComputeHeads();
+        }
     }
 
     /// <summary>Replaces a value, apart from so many bytes at its start and its end.</summary>
@@ -96,6 +154,7 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
         offsets[(slot + 1)..(Count + 1)].CopyTo(offsets[slot..]);
         Children?.AsSpan((slot + 1)..Count).CopyTo(Children.AsSpan(slot));
         Children?[Count - 1] = null!;
+        _heads[(slot + 1)..Count].CopyTo(_heads[slot..]);
         Count--;
     }
 
@@ -106,6 +165,8 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
         var copy = new RowPage(newOwner, Children is null, CapacityFor(Used - start)) { Count = Count - from };
         _bytes.AsSpan(start..Used).CopyTo(copy._bytes);
         Children?.AsSpan(from..Count).CopyTo(copy.Children);
+        _heads[from..Count].CopyTo(copy._heads);
+        copy._prefixBytes = _prefixBytes;
         for (int slot = from; slot <= Count; slot++)
         {
             copy._offsets[slot - from] = _offsets[slot] - start;
@@ -123,6 +184,8 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
         Children?.AsSpan(kept..Count).Clear();
         Count = kept;
         Shrink();
+        ComputeHeads();
+        upper.ComputeHeads();
         return upper;
     }
 
@@ -145,6 +208,17 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     }
 
     private static int CapacityFor(int used) => (int)long.Min(used + (used >> 3) + 32L, Array.MaxLength);
+
+    private int CommonPrefixBytes() => Count > First ? KeyAt(First).CommonPrefixLength(KeyAt(Count - 1)) : 0;
+
+    private void ComputeHeads()
+    {
+        _prefixBytes = CommonPrefixBytes();
+        for (int slot = First; slot < Count; slot++)
+        {
+            _heads[slot] = KeyHeads.Of(KeyAt(slot)[_prefixBytes..]);
+        }
+    }
 
     private int ValueStart(int slot) =>
         _offsets[slot] + LengthBytes + BinaryPrimitives.ReadUInt16LittleEndian(_bytes.AsSpan(_offsets[slot]));

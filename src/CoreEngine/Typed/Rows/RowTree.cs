@@ -54,7 +54,7 @@ internal sealed class RowTree
         while (page?.Children is { } children)
         {
             int child = page.ChildOf(key);
-            (next, page) = (child + 1 < page.Count ? children[child + 1] : next, children[child]);
+            (next, page) = (child + 1 < page.Count ? children[child + 1] : next, children[child].Prefetched());
         }
 
         bool isEqual = false;
@@ -149,7 +149,9 @@ internal sealed class RowTree
     private RowPage Own(RowPage page) => page.Owner == _owner ? page : page.Copy(_owner);
 
     private RowPage OwnChild(RowPage parent, int child) =>
-        parent.Children![child] is var page && page.Owner == _owner ? page : parent.Children[child] = page.Copy(_owner);
+        parent.Children![child].Prefetched() is var page && page.Owner == _owner
+            ? page
+            : parent.Children[child] = page.Copy(_owner);
 
     /// <returns>Whether the key is new, and above all others in this page.</returns>
     private bool Put(RowPage page, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, (int Before, int After) kept)

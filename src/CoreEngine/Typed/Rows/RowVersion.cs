@@ -16,8 +16,6 @@ internal sealed class RowVersion
     internal const int FieldTree = 1;
     internal const int FirstTable = 2;
 
-    private const int TreesMax = 1 << 16;
-
     private List<RowTree> _trees = [];
     private RowCatalog? _catalog;
 
@@ -48,6 +46,9 @@ internal sealed class RowVersion
         return _trees[id];
     }
 
+    internal RowPage? RootIfLarge(int id, int rowsMin) =>
+        id < _trees.Count && _trees[id].Count >= rowsMin ? _trees[id].Root : null;
+
     internal RowVersion Fork() => new()
     {
         _trees = _trees.ConvertAll(static it => it.Fork()),
@@ -64,12 +65,8 @@ internal sealed class RowVersion
         var reader = new FieldReader(changes);
         while (!reader.IsComplete)
         {
-            int head = (int)reader.Number(TreesMax << RowChanges.KindBits);
-            (int id, var kind) = (head >> RowChanges.KindBits, (RowChange)(head & ((1 << RowChanges.KindBits) - 1)));
-            ReadOnlySpan<byte> key = reader.Bytes(ushort.MaxValue);
-            (ulong before, ulong after) =
-                kind == RowChange.Patch ? (reader.Number(int.MaxValue), reader.Number(int.MaxValue)) : (0, 0);
-            ReadOnlySpan<byte> value = kind <= RowChange.Patch ? reader.Bytes(int.MaxValue) : default;
+            (int id, RowChange kind, ulong before, ulong after) =
+                RowChanges.Read(ref reader, out ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value);
             RowTree tree = reader.IsValid ? Tree(id) : throw new InvalidDataException("A change of rows is malformed.");
             switch (kind)
             {
@@ -133,11 +130,26 @@ internal enum RowChange
     Clear,
 }
 
-/// <summary>Writes changes of rows: <c>(tree * 4 + kind) bytes(key) [keptBefore keptAfter] [bytes(value)]</c>.
+/// <summary>The format of changes: <c>(tree * 4 + kind) bytes(key) [keptBefore keptAfter] [bytes(value)]</c>.
 /// </summary>
 internal static class RowChanges
 {
     internal const int KindBits = 2;
+
+    private const int TreesMax = 1 << 16;
+
+    /// <summary>The result counts only if the reader is still valid.</summary>
+    internal static (int Tree, RowChange Kind, ulong KeptBefore, ulong KeptAfter) Read(
+        scoped ref FieldReader reader, out ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    {
+        int head = (int)reader.Number(TreesMax << KindBits);
+        var kind = (RowChange)(head & ((1 << KindBits) - 1));
+        key = reader.Bytes(ushort.MaxValue);
+        (ulong before, ulong after) =
+            kind == RowChange.Patch ? (reader.Number(int.MaxValue), reader.Number(int.MaxValue)) : (0, 0);
+        value = kind <= RowChange.Patch ? reader.Bytes(int.MaxValue) : default;
+        return (head >> KindBits, kind, before, after);
+    }
 
     /// <summary>Writes only the range in which the values differ, and nothing if they are equal.</summary>
     /// <param name="old">Empty for a new row.</param>

@@ -28,8 +28,9 @@ internal enum Ruling : byte
 internal interface IVotingMachine
 {
     /// <summary>Ends a command's outcome.</summary>
-    /// <returns>The rows that it changed, and a hash of which commands before it were rejected.</returns>
-    (Fingerprint Rows, ulong History) TakeChanges();
+    /// <returns>Hashes of the rows that it changed, of its statements if it wrote what no row shows, and of which
+    /// commands before it were rejected.</returns>
+    (Fingerprint Rows, Fingerprint Statements, ulong History) TakeChanges();
 }
 
 /// <summary>An open transaction, which a worker awaits to learn its <see cref="Ruling"/>.</summary>

@@ -11,7 +11,8 @@ using static CoreEngine.Typed.Codecs.JsonTree;
 
 namespace CoreEngine.Sqlite;
 
-/// <summary>Hashes the rows that commands write, through SQLite's preupdate hook.</summary>
+/// <summary>Hashes the rows that commands write, through SQLite's preupdate hook, and their changes of the schema.
+/// </summary>
 /// <remarks>Two versions of SQLite may report the same change differently, so their hashes are not compared.</remarks>
 internal sealed unsafe class ChangedRows : IDisposable
 {
@@ -19,6 +20,7 @@ internal sealed unsafe class ChangedRows : IDisposable
 
     private readonly Func<bool> _isCommand;
     private readonly nint _self;
+    private readonly ChangedBoxes _boxes = new();
 
     /// <summary>The tables in which a virtual table keeps its index, whose layout depends on its history.</summary>
     private List<byte[]> _indexTables = [];
@@ -29,6 +31,9 @@ internal sealed unsafe class ChangedRows : IDisposable
     /// <summary>A sum, so that the order in which a statement visits its rows does not count.</summary>
     private ulong _hash;
 
+    /// <summary>The hash of the schema before the command.</summary>
+    private ulong _schema;
+
     internal ChangedRows(nint db, Func<bool> isCommand)
     {
         (_isCommand, _self) = (isCommand, (nint)GCHandle.Alloc(this));
@@ -38,18 +43,47 @@ internal sealed unsafe class ChangedRows : IDisposable
     /// <summary>The hook is an option of SQLite's build.</summary>
     internal static bool IsSupported => Has("preupdate_hook");
 
+    internal WritingStatements Statements { get; } = new();
+
     internal void Load(DbConnection connection)
     {
         const string Keys = """
             SELECT t.name, c.cid FROM pragma_table_list AS t CROSS JOIN pragma_table_xinfo(t.name, 'main') AS c
             WHERE t.schema = 'main' AND t.type = 'table' AND t.wr AND c.pk > 0 ORDER BY c.cid
             """;
-        _indexTables = connection.Query(
-            "SELECT name FROM pragma_table_list WHERE type = 'shadow' AND name NOT GLOB '*_content'",
-            static row => Encoding.UTF8.GetBytes(row.GetString(0)));
+        const string Indexes = """
+            SELECT name FROM pragma_table_list
+            WHERE type = 'shadow' AND name NOT GLOB '*_content' AND name NOT GLOB '*_docsize'
+            """;
+        _indexTables = connection.Query(Indexes, static row => Encoding.UTF8.GetBytes(row.GetString(0)));
+        _schema = HashSchema(connection);
+        _boxes.Load(connection);
+        Statements.Load(connection);
         _keys = [.. connection.Query(Keys, static row => (Table: row.GetString(0), Column: row.GetInt32(1)))
             .GroupBy(static it => it.Table, static it => it.Column, StringComparer.Ordinal)
             .Select(static key => (Encoding.UTF8.GetBytes(key.Key), key.ToArray()))];
+    }
+
+    internal void BeginCommand()
+    {
+        _boxes.Clear();
+        Statements.DefinesTables = false;
+    }
+
+    /// <summary>After a command has succeeded: adds what the hook does not report.</summary>
+    internal void EndCommand(DbConnection connection, bool mayHaveChangedSchema)
+    {
+        ulong schema = mayHaveChangedSchema ? HashSchema(connection) : _schema;
+        _hash = unchecked(_hash + schema - _schema + _boxes.Hash(connection, mayHaveChangedSchema));
+    }
+
+    /// <summary>From the update hook, which does not report a row that is only replaced.</summary>
+    internal void OnDeleted(nint database, nint table, long rowid)
+    {
+        if (_isCommand() && Bytes(database).SequenceEqual("main"u8))
+        {
+            _boxes.OnDeleted(Bytes(table), rowid);
+        }
     }
 
     /// <summary>Returns the hash of the changes since the last call.</summary>
@@ -66,18 +100,47 @@ internal sealed unsafe class ChangedRows : IDisposable
     private static void OnChange(nint self, nint db, int action, nint database, nint table, long before, long after)
     {
         var rows = (ChangedRows)((GCHandle)self).Target!;
-        if (!rows._isCommand() || !Bytes(database).SequenceEqual("main"u8) || rows.IsIndex(Bytes(table)))
+        if (!rows._isCommand() || !Bytes(database).SequenceEqual("main"u8))
         {
             return;
         }
 
-        ulong hash = unchecked(Mix(Mix(Crc32C.Compute(Bytes(table), (uint)action), (ulong)before), (ulong)after));
+        if (!rows.IsIndex(Bytes(table)))
+        {
+            rows.Add(db, action, Bytes(table), before, after);
+        }
+        else if (action is Delete or Insert)
+        {
+            rows._boxes.OnWriting(Bytes(table), action == Insert ? after : before, action == Insert);
+        }
+    }
+
+    /// <summary>Only differences of this sum count, so an edit of one file does not affect later commands.</summary>
+    private static ulong HashSchema(DbConnection connection)
+    {
+        const string Objects = """
+            SELECT sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB 'coreengine_*'
+                AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')
+            UNION ALL SELECT 'PRAGMA user_version = ' || user_version FROM pragma_user_version
+            """;
+        return connection.Column<string>(Objects).Aggregate(0UL, static (sum, sql) =>
+            unchecked(sum + Mix(0, Crc32C.Compute(Encoding.UTF8.GetBytes(SqlText.Normalize(sql)), 0))));
+    }
+
+    private static bool HasIndexSuffix(ReadOnlySpan<byte> table) =>
+        " data idx config segments segdir stat node parent rowid ".Contains(
+            $" {Encoding.UTF8.GetString(table[(table.LastIndexOf((byte)'_') + 1)..])} ", StringComparison.Ordinal)
+        && table.Contains((byte)'_');
+
+    private void Add(nint db, int action, ReadOnlySpan<byte> table, long before, long after)
+    {
+        ulong hash = unchecked(Mix(Mix(Crc32C.Compute(table, (uint)action), (ulong)before), (ulong)after));
 
         // An old row without a rowid is known by its key. Another column may have been added with a default, which
         // only a restored file stores.
         if (action != Insert && before == 0)
         {
-            foreach (int column in rows.KeyOf(Bytes(table)))
+            foreach (int column in KeyOf(table))
             {
                 nint value = 0;
                 hash = Mix(hash, Preupdate.Old(db, column, &value) == 0 && value != 0 ? HashOf(value) : 0);
@@ -85,13 +148,16 @@ internal sealed unsafe class ChangedRows : IDisposable
         }
 
         int columns = action == Delete ? 0 : Preupdate.Count(db);
+
+        // After a document's ID and length, FTS5 may store the index segment that has it.
+        columns = columns == 3 && table.EndsWith("_docsize"u8) ? 2 : columns;
         for (int column = 0; column < columns; column++)
         {
             nint value = 0;
             hash = Mix(hash, Preupdate.New(db, column, &value) == 0 && value != 0 ? HashOf(value) : 0);
         }
 
-        rows._hash = unchecked(rows._hash + hash);
+        _hash = unchecked(_hash + hash);
     }
 
     private static ulong HashOf(nint value)
@@ -134,7 +200,8 @@ internal sealed unsafe class ChangedRows : IDisposable
             }
         }
 
-        return false;
+        // The command may have renamed a virtual table.
+        return Statements.DefinesTables && HasIndexSuffix(table);
     }
 
     /// <summary>Apart from <see cref="Api"/>, because a library may lack these.</summary>

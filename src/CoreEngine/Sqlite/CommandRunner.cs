@@ -207,6 +207,7 @@ internal sealed class CommandRunner : IDisposable
 
             CheckResult();
             CheckDates(scope);
+            _hooks?.HashUnreported(Connection, scope);
             Release(hasSavepoint);
             return result;
         }
@@ -228,6 +229,9 @@ internal sealed class CommandRunner : IDisposable
 
     /// <inheritdoc cref="ChangedRows.Take"/>
     internal Fingerprint TakeChanges() => _hooks?.Changes?.Take() ?? default;
+
+    /// <inheritdoc cref="WritingStatements.Take"/>
+    internal Fingerprint TakeStatements() => _hooks?.Changes?.Statements.Take() ?? default;
 
     /// <summary>Keeps the next step of a version rise from drawing the same random numbers again.</summary>
     internal void ContinueEntry() => _hooks?.Functions.ContinuesEntry = !KeepsOldSql;

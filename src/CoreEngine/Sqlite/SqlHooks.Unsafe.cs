@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Data.Common;
 using System.Linq;
 using System.Runtime.InteropServices;
 using static CoreEngine.Sqlite.Sqlite3;
@@ -25,7 +26,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     private const int Allow = 0, Deny = 1, Ignore = 2;
     private const int Delete = 9, DropTable = 11, Insert = 18, Pragma = 19, Read = 20, Select = 21, Transaction = 22;
     private const int Update = 23, Attach = 24, Analyze = 28, CreateVirtualTable = 29, Function = 31, Savepoint = 32;
-    private const int Recursive = 33;
+    private const int CreateTable = 2, AlterTable = 26, Recursive = 33;
     private const int DeferredForeignKeys = 10, WriteTransaction = 2, FileHasMoved = 20;
 
     /// <summary>These give equal results on all replicas. What they set lasts until the command ends.</summary>
@@ -139,6 +140,7 @@ internal sealed unsafe class SqlHooks : IDisposable
         _hasTransaction = false;
         DroppedTables.Clear();
         Dates.BeginCommand();
+        Changes?.BeginCommand();
         Api.SetLastInsertRowid(_db, 0);
         Functions.BeginCommand(context, isUtc: scope != SqlScope.Lenient);
     }
@@ -150,6 +152,10 @@ internal sealed unsafe class SqlHooks : IDisposable
         Scope = SqlScope.Engine;
         Functions.EndCommand();
     }
+
+    /// <inheritdoc cref="ChangedRows.EndCommand"/>
+    internal void HashUnreported(DbConnection connection, SqlScope scope) =>
+        Changes?.EndCommand(connection, IsDirty && scope == SqlScope.Command);
 
     /// <summary>Call it after closing the connection.</summary>
     public void Dispose()
@@ -190,6 +196,11 @@ internal sealed unsafe class SqlHooks : IDisposable
     {
         SqlHooks hooks = From(self);
         hooks.Dates.OnWritten(table, rowid);
+        if (action == Delete)
+        {
+            hooks.Changes?.OnDeleted(database, table, rowid);
+        }
+
         hooks._rows += action switch { Insert => 1, Delete => -1, _ => 0 };
         if (rowid == long.MaxValue && action != Delete && hooks.Scope == SqlScope.Command)
         {
@@ -201,7 +212,13 @@ internal sealed unsafe class SqlHooks : IDisposable
     [UnmanagedCallersOnly]
     private static int OnStatement(uint kind, nint self, nint statement, nint text)
     {
-        if (From(self) is { Scope: SqlScope.Command or SqlScope.Schema } hooks
+        SqlHooks hooks = From(self);
+        if (hooks.Scope == SqlScope.Command)
+        {
+            hooks.Changes?.Statements.Add(statement, text);
+        }
+
+        if (hooks.Scope is SqlScope.Command or SqlScope.Schema
             && Api.StmtReadonly(statement) != 0 && Api.ColumnCount(statement) == 0)
         {
             string[] tokens = SqlText.Normalize(Text(Api.Sql(statement))).ToUpperInvariant().Split(' ');
@@ -238,6 +255,7 @@ internal sealed unsafe class SqlHooks : IDisposable
         IsDirty |= ChangesConnection(action, first, database);
         _hasTransaction |= action == Transaction;
         NeedsSavepoints |= action is Transaction or Savepoint or CreateVirtualTable;
+        NoteDefinition(action);
         if (Scope == SqlScope.Lenient || (Scope == SqlScope.Query && !_isStrict()))
         {
             return Allow;
@@ -257,6 +275,14 @@ internal sealed unsafe class SqlHooks : IDisposable
             (Pragma, _) => AuthorizePragma(Text(first), hasValue: second != 0, hasSchema: database != 0),
             _ => AuthorizeNames(first, action is Read or Update ? 0 : second),
         };
+    }
+
+    private void NoteDefinition(int action)
+    {
+        if (Scope == SqlScope.Command && action is CreateTable or CreateVirtualTable or AlterTable)
+        {
+            Changes?.Statements.DefinesTables = true;
+        }
     }
 
     private int AuthorizeNames(nint first, nint second) =>

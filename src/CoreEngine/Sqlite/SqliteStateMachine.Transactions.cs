@@ -17,8 +17,8 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
 
     private FailureLog Failures => field ??= new(LogWarning);
 
-    (Fingerprint Rows, ulong History) IVotingMachine.TakeChanges() =>
-        (Runner.TakeChanges(), Interlocked.Exchange(ref _history, RejectionDigest));
+    (Fingerprint Rows, Fingerprint Statements, ulong History) IVotingMachine.TakeChanges() =>
+        (Runner.TakeChanges(), Runner.TakeStatements(), Interlocked.Exchange(ref _history, RejectionDigest));
 
     private protected virtual string? NameOf(TCommand command) => null;
 

@@ -2,6 +2,7 @@ using System;
 using CoreEngine.Apply;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
+using CoreEngine.Releases;
 using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Typed;
@@ -24,6 +25,7 @@ internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]?
 
     /// <summary>By the commands' timestamps, in milliseconds: when the budget is whole again.</summary>
     private long _refilledAt;
+    private ulong? _build;
 
     /// <summary>By index, modulo the window. The outcome of another entry in a slot matches nothing.</summary>
     internal CommandOutcome[] Ring { get => field ??= new CommandOutcome[Window]; private set; } =
@@ -75,7 +77,9 @@ internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]?
         };
         long nowMs = (long)(context.Stamp >> 16);
         bool hashes = isRecorded ? before.State != default : _refilledAt - nowMs < BudgetBytesMax / BudgetBytesPerMs;
-        (Fingerprint state, ulong history) = _database?.TakeChanges() ?? (hashes ? HashState(nowMs) : default, 0);
+        (Fingerprint state, Fingerprint statements, ulong history) =
+            _database?.TakeChanges() ?? (hashes ? HashState(nowMs) : default, default, 0);
+        result = WithStatements(result, statements);
 
         // A database has undone a rejected command. After other rejections, the same entry is another command.
         state = _database is not null && result == Fingerprint.Rejection ? default : state;
@@ -87,6 +91,14 @@ internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]?
             Difference ??= (index, before);
         }
     }
+
+    /// <summary>Another build may word its statements differently, so only its rows remain comparable.</summary>
+    private Fingerprint WithStatements(Fingerprint reply, Fingerprint statements) =>
+        statements == default || reply == Fingerprint.Rejection
+            ? reply
+            : Fingerprint.Of(
+                JsonTree.Mix(_build ??= ReleaseNegotiation.BuildOf(machine), reply.Format ^ statements.Format),
+                reply.Hash ^ statements.Hash);
 
     private Fingerprint HashState(long nowMs)
     {

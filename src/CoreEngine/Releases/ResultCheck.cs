@@ -27,6 +27,9 @@ internal sealed class ResultCheck(
 
     private readonly GroupContext _group = runtime.Context;
     private readonly Seniority _seniority = new(runtime.Context);
+    private readonly VotePolls? _polls =
+        outcomes.AreVotedOn && runtime.Options.Protocol.TrustsPeers ? new(runtime.Context, outbox) : null;
+
     private ReleaseLedger _ledger = new();
     private Configuration? _members;
 
@@ -175,6 +178,7 @@ internal sealed class ResultCheck(
         }
 
         _vote?.Passing(payload);
+        _polls?.Passing(payload, index);
         return _vote is not null || (index >= _group.Suffix.FirstCached && _unconfirmed.First > _unconfirmed.Last);
     }
 
@@ -258,6 +262,7 @@ internal sealed class ResultCheck(
         }
 
         _vote?.Step();
+        _polls?.Step();
         _held = _group.Pause is null ? _held : null;
         if (_held is { } held && outbox.HasReached(held.SinceNs + _seniority.GraceNs)
             && outbox.IsDue(ReleaseAction.Confirm, held.First))

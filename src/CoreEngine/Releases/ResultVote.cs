@@ -36,6 +36,12 @@ internal sealed class ResultVote(
     private ulong _votes;
     private bool _hasProposed;
 
+    /// <summary>The offered vote asks for no more members than have voted for its first outcome already.</summary>
+    private bool _isFinal;
+
+    /// <summary>The members that have voted or abstained are no quorum, so this replica asks the others.</summary>
+    private bool _isPolling;
+
     /// <summary>Monotonic nanoseconds: when the run began, ended and had its vote logged; 0 until then.</summary>
     private long _beganNs;
     private long _ranNs;
@@ -59,7 +65,7 @@ internal sealed class ResultVote(
     private bool IsVoter => _group.Configuration.Find(Self) is { MayLead: true };
 
     /// <summary>The offered vote needs no other, so the group may get results that only this replica has.</summary>
-    private bool DecidesAlone => _vote is { Value: 1 };
+    private bool DecidesAlone => _vote is { } vote && (vote.Value == 1 || (_isFinal && vote.Basis == _open));
 
     private bool IsSole => _group.Configuration.Members.Length == 1;
 
@@ -85,7 +91,8 @@ internal sealed class ResultVote(
 
     /// <summary>A vote is about to be applied.</summary>
     internal void Passing(ReadOnlySpan<byte> payload) =>
-        _isAlone = _isAlone && ReleaseEntry.Read(payload)?.Replica == Self;
+        _isAlone = _isAlone && (ReleaseEntry.Read(payload)?.Replica == Self
+            || VotePolls.ReadNotice(payload) is { Value: (int)VoteNotice.Abstention });
 
     /// <summary>Proposes this replica's vote.</summary>
     internal void Step()
@@ -100,7 +107,11 @@ internal sealed class ResultVote(
             outbox.Propose(vote);
             _hasProposed = true;
         }
-        else if (_vote is null && _owesGreeting && outbox.IsDue(ReleaseAction.Confirm, ++_votes))
+        else if (_isPolling && outbox.IsDue(ReleaseAction.Confirm, _votes))
+        {
+            outbox.Propose(new(ReleaseAction.Confirm, Self, _open, (int)VoteNotice.Poll));
+        }
+        else if (_vote is null && !_isPolling && _owesGreeting && outbox.IsDue(ReleaseAction.Confirm, ++_votes))
         {
             outbox.Propose(new(ReleaseAction.Confirm, Self));
         }
@@ -125,10 +136,10 @@ internal sealed class ResultVote(
         ruling = ruling == Ruling.Wait ? RuleUndecided(held) : ruling;
         if (ruling != Ruling.Wait)
         {
-            (_vote, AwaitsQuorum) = (null, false);
+            (_vote, AwaitsQuorum, _isPolling) = (null, false, false);
         }
 
-        held.IsPledged = DecidesAlone;
+        held.IsPledged = DecidesAlone || (AwaitsQuorum && HasDispute() && MustKeep(held));
         return ruling;
     }
 
@@ -143,7 +154,7 @@ internal sealed class ResultVote(
 
         _count.Restart();
         (_seen, _open, _ranNs) = ((held.First, held.Attempt), held.First, _group.Shard.Now);
-        (_vote, _loggedNs, _hasProposed) = (null, 0, false);
+        (_vote, _loggedNs, _hasProposed, _isPolling) = (null, 0, false, false);
     }
 
     /// <summary>A sole replica votes only if a command throws, so that a corrected release does not apply it in a
@@ -253,7 +264,7 @@ internal sealed class ResultVote(
         {
             if (_vote is null)
             {
-                Offer(held, _isAlone ? 1 : (Voters / 2) + 1);
+                Offer(held, _isAlone && NeedsNoVoter() ? 1 : (Voters / 2) + 1, isFinal: false);
             }
 
             AwaitsQuorum = outbox.HasReached(_ranNs + GraceNs);
@@ -272,23 +283,48 @@ internal sealed class ResultVote(
         return DecideAloneIfLate(held, isDisputed);
     }
 
-    /// <summary>A Raft group must go on with any quorum, also if that includes a witness or a paused replica.</summary>
+    /// <summary>A Raft group must go on with any quorum, also if that includes a witness or a paused replica. But a
+    /// member that is only slow must be waited for, or one replica's result could pause all the others.</summary>
     private Ruling DecideAloneIfLate(HeldTransaction held, bool isDisputed)
     {
-        AwaitsQuorum = outbox.HasReached(_loggedNs + ((isDisputed ? 2 : 1) * GraceNs));
-        if (AwaitsQuorum && TrustsPeers && _vote is null)
+        long lateNs = _loggedNs + ((isDisputed ? 2 : 1) * GraceNs);
+        AwaitsQuorum = outbox.HasReached(TrustsPeers ? lateNs + GraceNs : lateNs);
+        if (!TrustsPeers || _vote is not null || !((_isAlone && !isDisputed) || outbox.HasReached(lateNs)))
         {
-            if (held.HasYielded)
-            {
-                // Otherwise the vote would decide for results that no replica holds.
-                return Ruling.Repeat;
-            }
-
-            (_isAlone, _loggedNs, AwaitsQuorum) = (!isDisputed, _group.Shard.Now, false);
-            Offer(held, 1);
+            return Ruling.Wait;
         }
 
+        if (!HasConsent())
+        {
+            Poll();
+            return Ruling.Wait;
+        }
+
+        if (held.HasYielded)
+        {
+            // Otherwise the vote would decide for results that no replica holds.
+            return Ruling.Repeat;
+        }
+
+        (_isAlone, _loggedNs, AwaitsQuorum) = (!isDisputed, _group.Shard.Now, false);
+        Offer(held, _count.CountMembers(outcomes.Computed(_open)), isFinal: true);
         return Ruling.Wait;
+    }
+
+    private bool NeedsNoVoter() =>
+        QuorumSystem.CanCommit(_group.Configuration, member => !member.MayLead || member.Replica == Self);
+
+    private bool HasConsent() => QuorumSystem.CanCommit(
+        _group.Configuration, member => !member.MayLead || _count.Consents(member.Replica, _open));
+
+    private void Poll()
+    {
+        if (!_isPolling)
+        {
+            _isPolling = true;
+            _votes++;
+            WakeUp();
+        }
     }
 
     /// <summary>A command that reads the clock may never repeat a result that has been decided. So the first voter
@@ -322,7 +358,7 @@ internal sealed class ResultVote(
     }
 
     /// <param name="needed">How many members must agree, including this one. HotStuff ignores it.</param>
-    private void Offer(HeldTransaction held, int needed)
+    private void Offer(HeldTransaction held, int needed, bool isFinal)
     {
         _offered.Clear();
         Memory<CommandOutcome> own = _offered.Take((int)(held.Last - _open + 1));
@@ -332,6 +368,7 @@ internal sealed class ResultVote(
         }
 
         _vote = new(ReleaseAction.Confirm, Self, _open, TrustsPeers ? needed : 0) { Outcomes = own };
+        (_isFinal, _isPolling) = (isFinal, false);
         _votes++;
         WakeUp();
     }

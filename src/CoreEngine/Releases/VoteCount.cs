@@ -15,6 +15,9 @@ internal sealed class VoteCount(Func<ulong, CommandOutcome> own, bool trustsPeer
     private readonly List<(ReleaseEntry Entry, ulong AgreesBefore)> _votes = [];
     private readonly HashSet<uint> _members = [];
 
+    /// <summary>By member: the last entry on which it casts no vote that this replica could count.</summary>
+    private readonly Dictionary<uint, ulong> _abstentions = [];
+
     /// <summary>The votes on the command that was counted last, in the order of the log.</summary>
     internal List<(uint Replica, CommandOutcome Outcome)> Ballots { get; } = [];
 
@@ -30,6 +33,14 @@ internal sealed class VoteCount(Func<ulong, CommandOutcome> own, bool trustsPeer
     internal void Clear() => _votes.Clear();
 
     internal void Add(ReleaseEntry vote) => _votes.Add((vote, vote.Basis));
+
+    internal void Abstain(uint replica, ulong through) =>
+        _abstentions[replica] = ulong.Max(_abstentions.GetValueOrDefault(replica), through);
+
+    /// <summary>Whether a member has voted for this replica's outcome of the command that was counted last, or casts
+    /// no vote on it.</summary>
+    internal bool Consents(uint replica, ulong index) => _abstentions.GetValueOrDefault(replica) >= index
+        || Ballots.Exists(it => it.Replica == replica && !it.Outcome.DiffersFrom(own(index)));
 
     /// <summary>The replica has run the commands again, so their outcomes may have changed.</summary>
     internal void Restart()
@@ -67,6 +78,11 @@ internal sealed class VoteCount(Func<ulong, CommandOutcome> own, bool trustsPeer
                     deciding = vote;
                     return true;
                 }
+            }
+            else if (vote.Basis == index)
+            {
+                // That member has rejected other commands in the past, which only a comparison of states can settle.
+                Abstain(vote.Replica, index);
             }
         }
 

@@ -64,10 +64,13 @@ internal sealed class VoteReader(GroupContext group, LogWindow window, VoteCount
     {
         for (; !records.IsEmpty; records = records[RecordHeader.SizeAt(records, out _)..])
         {
-            if (ReleaseEntry.IsIn(records, out Entry logged) && logged.Payload is [(byte)ReleaseAction.Confirm, ..]
-                && ReleaseEntry.Read(logged.Payload, _arena) is { } vote
-                && vote.Basis + (ulong)vote.Outcomes.Length > _first
-                && (group.Options.Protocol.TrustsPeers || IsSigned(vote, logged.Origin.Replica)))
+            ReleaseEntry? vote = ReadConfirm(records);
+            if (vote is { Outcomes.IsEmpty: true, Value: (int)VoteNotice.Abstention })
+            {
+                count.Abstain(vote.Replica, vote.Basis);
+            }
+
+            if (vote is { Outcomes.IsEmpty: false } && vote.Basis + (ulong)vote.Outcomes.Length > _first)
             {
                 count.Add(vote);
             }
@@ -79,6 +82,13 @@ internal sealed class VoteReader(GroupContext group, LogWindow window, VoteCount
             Last++;
         }
     }
+
+    private ReleaseEntry? ReadConfirm(ReadOnlySpan<byte> record) =>
+        ReleaseEntry.IsIn(record, out Entry logged) && logged.Payload is [(byte)ReleaseAction.Confirm, ..]
+        && ReleaseEntry.Read(logged.Payload, _arena) is { } vote
+        && (group.Options.Protocol.TrustsPeers || IsSigned(vote, logged.Origin.Replica))
+            ? vote
+            : null;
 
     private bool IsSigned(ReleaseEntry vote, uint proposer) =>
         vote.Replica == proposer && group.Configuration.Find(proposer) is { MayLead: true };

@@ -156,37 +156,6 @@ public class DatabaseVoteTests
     }
 
     [SimulatedFact]
-    public async Task A_replica_keeps_its_result_while_a_vote_that_decides_alone_is_on_its_way()
-    {
-        await using Deployment service = await StartAsync(new(Version: 1));
-        await service.DeployAsync<Change>(new(Version: 1) { Noise = amount => amount == Lottery ? CutOff() : 0 }, 1);
-        await service.DeployAsync<Change>(new(), 2, 3);
-        await Task.WhenAll(service.Replicas[1..].Select(service.UntilPausedAsync));
-        Assert.Equal("1022", (await service.SendAsync(1, new Deposit(1))).Reply);
-
-        Task<CommandResult<string>> sending = service.SendAsync(1, new Deposit(Lottery));
-        await UntilAsync(() => Interlocked.Read(ref _draws) > 0);
-        var read = await service[1].QueryAsync(static (IAccount it, int _) => it.Balance, 0, Read.Local);
-        Assert.False(read.Point.IsGranted);
-
-        service.Heal();
-        Assert.NotNull((await sending).Reply);
-        Assert.Equal(1, Interlocked.Read(ref _draws));
-        Assert.False(service.HasLogged(1, "has paused"));
-
-        long CutOff()
-        {
-            long draw = Interlocked.Increment(ref _draws);
-            if (draw == 1)
-            {
-                service.Partition(1);
-            }
-
-            return draw;
-        }
-    }
-
-    [SimulatedFact]
     public async Task The_advice_for_a_result_that_every_replica_has_lost_leaves_one_state()
     {
         await using Deployment service = await StartAsync(new());

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Recipes.Outbox;
 
@@ -66,4 +67,38 @@ internal sealed partial class Notifier([NotStored] int version = 0) : Replicated
 
     protected override void OnVersionRaised(int previousVersion, CommandContext context) =>
         Emit("version", $"{context.ApplicationVersion}");
+}
+
+[Replicated(Deterministic = true)]
+internal sealed partial class HashingReminder : ReplicatedOutbox
+{
+    private readonly Dictionary<string, int> _sent = [];
+
+    protected override ulong ApplicationHash => (ulong)_sent.Count;
+
+    [Command]
+    public int Remind(string key)
+    {
+        Emit(key, key);
+        return _sent[key] = _sent.GetValueOrDefault(key) + 1;
+    }
+
+    [Query]
+    public int Count() => _sent.Count;
+}
+
+[Replicated]
+internal sealed partial class Reminder : ReplicatedOutbox
+{
+    private readonly Table<string, int> _sent = [];
+
+    [Command]
+    public int Remind(string key)
+    {
+        Emit(key, key);
+        return _sent[key] = _sent.GetValueOrDefault(key) + 1;
+    }
+
+    [Query]
+    public int Count() => _sent.Count;
 }

@@ -159,6 +159,25 @@ public class TransactionTests
     }
 
     [SimulatedFact]
+    public async Task An_outbox_with_its_own_hash_moves_to_tables()
+    {
+        await using InMemoryCluster engines = await InMemoryCluster.StartAsync(1);
+        IGroup<HashingReminder> former = await OpenAsync(engines, new HashingReminder());
+        _ = (await former.RemindAsync("a")).EnsureSuccess();
+        Assert.True((await former.Group.SnapshotAsync()).IsTaken);
+
+        _ = await engines.RestartAsync(1);
+        IGroup<Reminder> moved = await OpenAsync(engines, new Reminder());
+        Assert.Equal(2, (await moved.RemindAsync("a")).Reply);
+        Assert.True((await moved.Group.SnapshotAsync()).IsTaken);
+
+        _ = await engines.RestartAsync(1);
+        moved = await OpenAsync(engines, new Reminder());
+        Assert.Equal(3, (await moved.RemindAsync("a")).Reply);
+        Assert.Equal(3, Pending(moved.Group).Length);
+    }
+
+    [SimulatedFact]
     public async Task A_rise_of_the_version_emits_once_even_into_a_full_outbox()
     {
         await using InMemoryCluster engines = await InMemoryCluster.StartAsync(1);

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.Linq;
+using System.Text.Json.Nodes;
 using CoreEngine.IO;
 
 namespace CoreEngine.Simulation.Tests.Transactions;
@@ -38,6 +39,9 @@ internal sealed class Cell
 
     public int Scans { get; set; }
 
+    /// <summary>How many migrations it has had. A new cell needs none of its release's.</summary>
+    public int Migrations { get; set; }
+
     public List<string> Tokens { get; } = [];
 }
 
@@ -48,7 +52,8 @@ internal sealed class Totals
 
 /// <summary>Its commands use the clock, random values and hash order, and journal what they drew. So a model can
 /// compute the other rows from the journal.</summary>
-/// <param name="release">Each charges another fee. From <see cref="RaisingRelease"/> on, the version is 1.</param>
+/// <param name="release">Each charges another fee. From <see cref="RaisingRelease"/> on, the version is 1, and the
+/// cells have another shape.</param>
 [Replicated]
 internal sealed partial class Books([NotStored] int release)
 {
@@ -68,6 +73,9 @@ internal sealed partial class Books([NotStored] int release)
     private readonly int _salt = Ambient.Random.Next() | 1;
 
     protected override int ApplicationVersion => release / RaisingRelease;
+
+    protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+        [.. Enumerable.Repeat(MigrateEach("Cells", CountMigration), ApplicationVersion)];
 
     /// <summary>The model: the state that a journal leads to, without the engine.</summary>
     internal static string Replay(Line[] journal)
@@ -99,10 +107,20 @@ internal sealed partial class Books([NotStored] int release)
     public long WriterOf(string key) => _cells.GetValueOrDefault(key)?.Writer ?? 0;
 
     [Query]
-    public Dump Export() => new([.. _journal.Values], Describe(_lines, _cells, _bulk, _totals));
+    public Dump Export() => new(
+        [.. _journal.Values],
+        _cells.Values.All(it => it.Migrations == ApplicationVersion)
+            ? Describe(_lines, _cells, _bulk, _totals)
+            : "a cell was not migrated exactly once");
 
     protected override void OnVersionRaised(int previousVersion, CommandContext context) =>
         Enter(new(-context.ApplicationVersion, Act.Scan, "", 0, false), context);
+
+    private static JsonNode? CountMigration(JsonNode? cell)
+    {
+        cell![nameof(Cell.Migrations)] = ((int?)cell[nameof(Cell.Migrations)] ?? 0) + 1;
+        return cell;
+    }
 
     private static void Play(Line line, IDictionary<string, Cell> cells, IDictionary<long, string> bulk, Totals totals)
     {
@@ -147,6 +165,8 @@ internal sealed partial class Books([NotStored] int release)
         string token = $"{Ambient.NewGuid():N}/{Ambient.UtcNow.Ticks}/{context.Random.Next(99)}/{hashOrder}";
         Line line = _journal[++_lines] =
             new(order, token, release + 1, WriterOf(order.Key), context.Index, context.Term, context.Stamp);
+        _ = order.Act is Act.Write or Act.Exhaust
+            && _cells.TryAdd(order.Key, new() { Migrations = ApplicationVersion });
         Play(line, _cells, _bulk, _totals);
         return line;
     }

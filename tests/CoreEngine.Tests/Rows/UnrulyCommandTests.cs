@@ -9,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
+using CoreEngine.Typed.Rows;
 using Xunit;
 
 namespace CoreEngine.Tests.Rows;
@@ -40,6 +41,21 @@ public sealed class UnrulyCommandTests
 
         Assert.Equal(CommandStatus.Rejected, (await hoard.DescendAsync()).Status);
         Assert.Equal(1, (await hoard.FillAsync("ann", 1)).Reply);
+    }
+
+    [SimulatedFact]
+    public async Task A_table_ends_a_loop_once_its_transaction_is_abandoned()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Hoard(), replicas: 1);
+        IGroup<Hoard> hoard = cluster[1].As<Hoard>();
+        _ = (await hoard.FillAsync("ann", 1)).EnsureSuccess();
+
+        _ = await Assert.ThrowsAsync<OperationCanceledException>(async () => await hoard.QueryAsync(static it =>
+        {
+            int before = it.Count();
+            RowTransaction.Current!.Abandon();
+            return before + it.Count();
+        }));
     }
 
     [SimulatedFact]
@@ -176,6 +192,9 @@ internal sealed partial class Hoard
         _rows[key] = new('x', length);
         return _rows.Count;
     }
+
+    [Query]
+    public int Count() => _rows.Count;
 
     [Command]
     public int Note(int length) => (_note = new('x', length)).Length;

@@ -101,7 +101,7 @@ public class LateVoteTests
         service.Partition(1);
         await Ambient.Delay(600);
 
-        // Replica 2 logs another result first, which replica 1 reads before its lone vote is committed.
+        // Replica 2 computes another result meanwhile. Replica 1 may read that vote together with its own.
         (_isStalled[2], _onDraw) = (false, _ => service.Heal());
         Assert.Equal("188", (await sending).Reply);
         await service.ExpectAsync(188, 1, 2);

@@ -176,7 +176,13 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
             throw Reject("was being restored from a snapshot that no longer exists");
         }
 
-        await MarkAsync(index, isRestoring: true).ConfigureAwait(false);
+        // A restore that is repeated has its record already.
+        if (index > _stored)
+        {
+            await MarkAsync(index, isRestoring: true).ConfigureAwait(false);
+        }
+
+        _isRestored = false;
         await machine.RestoreAsync(reader, token).ConfigureAwait(false);
         _isRestored = true;
     }
@@ -186,6 +192,11 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         if (IsOpen)
         {
             return;
+        }
+
+        if (group.EngineOptions.Directory is [_, ..] directory)
+        {
+            (machine as IWaitsForSpace)?.AssumeDirectory(directory);
         }
 
         try

@@ -59,17 +59,14 @@ internal static class StallExplainer
             return Report(failing, nowNs - since, text);
         }
 
-        if (group.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? pause))
+        // An open or a restore waits although no entry does.
+        if ((group.Problems.GetValueOrDefault(LogEvent.ReplicaPaused) ?? (group.Machine as IReleasedMachine)?.Wait)
+            is { } wait)
         {
-            return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, pause);
+            return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, wait);
         }
 
         long stalledNs = failing == ProgressCondition.None ? 0 : nowNs - since;
-        if (failing == ProgressCondition.Apply && group.Machine is IReleasedMachine { Wait: { } wait })
-        {
-            return Report(failing, stalledNs, wait);
-        }
-
         string cause = Text(failing, at, status, sample);
         return ExplainMembers(group, sample.Core, failing, since, nowNs)
             ?? ExplainWaits(group, status, sample, failing, blockedSince != 0 ? blockedSince : nowNs)

@@ -389,7 +389,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private bool StepRestoring()
     {
-        bool any = _restoring!.Step();
+        _restoring = _restoring!.TryRepeat() ?? _restoring;
+        bool any = _restoring.Step();
         if (!_restoring.IsOver)
         {
             return any;

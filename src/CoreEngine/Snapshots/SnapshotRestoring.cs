@@ -15,7 +15,8 @@ namespace CoreEngine.Snapshots;
 /// <summary>Restores a snapshot file into the state machine, at startup or after a transfer.</summary>
 /// <remarks>
 /// The shard reads chunks, a worker verifies them and fills a pipe, and the state machine reads it on a worker. No
-/// command or query runs meanwhile. A failure stops the group, whose state is half replaced.
+/// command or query runs meanwhile. A failure stops the group, whose state is half replaced. A database
+/// on a full volume has rolled back instead, and gets the file again.
 /// </remarks>
 internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 {
@@ -48,15 +49,21 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     internal SnapshotRestoring(
         ShardContext shard, GroupContext group, PersistentStore? store, ShardWaker waker, SnapshotFile file)
+        : this(shard, group, store, waker, new SnapshotSource(shard.Snapshots, file))
+    {
+    }
+
+    private SnapshotRestoring(
+        ShardContext shard, GroupContext group, PersistentStore? store, ShardWaker waker, SnapshotSource source)
     {
         _shard = shard;
         _group = group;
         _store = store;
         _waker = waker;
-        File = file;
-        _source = new SnapshotSource(shard.Snapshots, file);
+        File = source.File;
+        _source = source;
         _pipe = new WorkerScheduler(shard.Workers).CreatePipe(PauseBytes);
-        _decoder = new ChunkDecoder(file.Manifest, _pipe.Writer) { Sessions = new() };
+        _decoder = new ChunkDecoder(File.Manifest, _pipe.Writer) { Sessions = new() };
         _cancellation = new StreamCancellation(shard, group);
         shard.Calls.Begin(this, nameof(IStateMachine.RestoreAsync), group);
         shard.Workers.Run(new Stream(this));
@@ -85,16 +92,25 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     internal ReadOnlyMemory<byte> Releases => _decoder.Releases;
 
+    private bool HasJob => Volatile.Read(ref _job) == Running || Volatile.Read(ref _isFlushing);
+
+    /// <summary>The restore that replaces this one because the database has asked for that, or null.</summary>
+    /// <remarks>It takes over the open file, which a newer snapshot may have deleted meanwhile.</remarks>
+    internal SnapshotRestoring? TryRepeat() =>
+        !IsOver && Volatile.Read(ref _isRestored) && _machineError is RestoreAgainException
+            ? new(_shard, _group, _store, _waker, _source) { MayLeaveToRebuild = MayLeaveToRebuild }
+            : null;
+
     /// <summary>Advances the restore. Returns true if any work was done.</summary>
     internal bool Step()
     {
-        if (IsOver || Volatile.Read(ref _job) == Running || Volatile.Read(ref _isFlushing))
+        bool isRestored = Volatile.Read(ref _isRestored);
+        if (IsOver || HasJob || (isRestored && _machineError is RestoreAgainException))
         {
             return false;
         }
 
         _job = Idle;
-        bool isRestored = Volatile.Read(ref _isRestored);
         if (_source.Errno != 0)
         {
             Cancel();

@@ -234,7 +234,7 @@ internal sealed class CommandRunner : IDisposable
     internal Fingerprint TakeStatements() => _hooks?.Changes?.Statements.Take() ?? default;
 
     /// <summary>Keeps the next step of a version rise from drawing the same random numbers again.</summary>
-    internal void ContinueEntry() => _hooks?.Functions.ContinuesEntry = !KeepsOldSql;
+    internal void ContinueEntry(bool continues) => _hooks?.Functions.ContinuesEntry = continues && !KeepsOldSql;
 
     /// <summary>Whether the last rejection undoes the whole batch. True only once.</summary>
     internal bool TakeRollback() => Interlocked.Exchange(ref _isRolledBack, false);

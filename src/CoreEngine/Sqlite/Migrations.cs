@@ -27,7 +27,7 @@ internal static class Migrations
                 _ = runner.Run(SqlScope.Command, rise.Context, connection, (db, _) => db.Execute(sql));
                 record.Add(connection, number);
                 CheckForeignKeys(connection, checksKeys);
-                runner.ContinueEntry();
+                runner.ContinueEntry(true);
             }
 
             step = $"OnVersionRaised for version {version}";
@@ -42,6 +42,8 @@ internal static class Migrations
         }
         catch (Exception error) when (error is DbException or CommandRejectedException or InvalidOperationException)
         {
+            // Another attempt must draw the same random numbers as the other replicas.
+            runner.ContinueEntry(false);
             _ = runner.TakeRollback();
             string failure = $"{step} failed and changed nothing: {error.Message.TrimEnd('.')}.";
             return mayFail && !SqlErrors.IsLocal(error)

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Collections.ObjectModel;
 using System.Data.Common;
+using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
 using System.Threading;
@@ -17,7 +18,8 @@ namespace CoreEngine;
 /// <remarks>The application provides the driver, such as Microsoft.Data.Sqlite. Each replica and group needs its own
 /// file, which nothing else may write. Dispose the state machine after the engine.</remarks>
 public abstract partial class SqliteStateMachine<TCommand, TReply>
-    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews, IVotingMachine
+    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews, IVotingMachine,
+    IWaitsForSpace
 {
     private const long Unused = SchemaRandomness.Unused;
 
@@ -70,7 +72,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
     private SchemaRecord Record => _record ??= new(Schema, SchemaMigrations);
 
     /// <inheritdoc/>
-    public sealed override ValueTask<ulong> OpenAsync(CancellationToken cancellationToken)
+    public sealed override async ValueTask<ulong> OpenAsync(CancellationToken cancellationToken)
     {
         if (SchemaMigrations.Keys.Any(version => version > ApplicationVersion))
         {
@@ -78,56 +80,21 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
                 $"A migration's version is above ApplicationVersion, {ApplicationVersion}. Raise ApplicationVersion");
         }
 
-        if (_runner is { IsDetached: true })
+        while (true)
         {
-            _runner.Dispose();
-            _runner = null;
+            try
+            {
+                ulong index = Open();
+                FullVolume.Reset();
+                return index;
+            }
+            catch (DbException error) when (FullVolume.MayCure(error))
+            {
+                // The next attempt needs the factory's settings, which this one may have changed.
+                Close();
+                await FullVolume.WaitAsync(cancellationToken).ConfigureAwait(false);
+            }
         }
-
-        _runner ??= new(SqlConnections.Open(_connect, null), () => Rules.IsStrict);
-        using CommandRunner.EngineScope scope = Runner.Enter();
-        if (Runner.FindLimitation() is { } limitation)
-        {
-            LogWarning(limitation);
-        }
-
-        bool isNew = !Connection.HasTable("coreengine_progress");
-        if (isNew && Connection.Column<long>("SELECT 1 FROM sqlite_schema WHERE name <> 'sqlite_sequence'") is not [])
-        {
-            throw new InvalidOperationException(
-                $"{Connection.DataSource} has tables that were not replicated. Use a new file, and import the data "
-                + "with commands.");
-        }
-
-        if (SqlConnections.Prepare(Connection, isNew) is { } exposure)
-        {
-            LogWarning(exposure);
-        }
-
-        _freePages = FreePages.Prepare(Connection, isNew);
-        if (Connection.Column<string>("PRAGMA journal_mode = WAL") is not ["wal"])
-        {
-            throw new NotSupportedException("Snapshots need SQLite's WAL mode. Use a file on a local disk.");
-        }
-
-        _temporary.Provide(Connection);
-
-        // A power loss may undo the latest transactions, which the engine then applies again from its log.
-        _ = Connection.Execute("PRAGMA synchronous = NORMAL");
-        if (!isNew && VerifySchema(Connection))
-        {
-            SqliteFile.Clear(Runner);
-            isNew = true;
-        }
-
-        if (isNew)
-        {
-            SqliteFile.Create(Runner, Record, Schema);
-        }
-
-        Load();
-        const string Newest = "SELECT coalesce(max(idx), 0) FROM coreengine_progress WHERE idx >= 0";
-        return new((ulong)Connection.Column<long>(Newest)[0]);
     }
 
     /// <inheritdoc/>
@@ -149,22 +116,20 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
 
         Runner.Checkpoints.BeforeBatch();
         _temporary.ProvideIfLost(Connection);
-        PrepareConnection();
         Runner.KeepsOldSql = Rules.KeepsOldSql;
         Runner.SetSecret(Rules.Secret);
         for (ulong digest = RejectionDigest; ; RejectionDigest = digest)
         {
             try
             {
+                PrepareConnection();
                 await CommitAsync(batch, cancellationToken).ConfigureAwait(false);
                 FullVolume.Reset();
                 break;
             }
-            catch (DbException error)
-                when (Rules.IsStrict && batch.Rise is null && FullVolume.MayCure(error, Connection.DataSource))
+            catch (Exception error) when (MayRepeat(batch) && FullVolume.MayCure(error, isBulk: batch.Rise is not null))
             {
-                await FullVolume.WaitAsync(Connection.DataSource, cancellationToken).ConfigureAwait(false);
-                PrepareConnection();
+                await FullVolume.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
         }
 
@@ -191,9 +156,23 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
     public sealed override async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
         using CommandRunner.EngineScope scope = Runner.Enter();
-        await SqliteSnapshot.RestoreAsync(Connection, reader, VerifyRestored, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await SqliteSnapshot.RestoreAsync(Connection, reader, VerifyRestored, cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (DbException error) when (FullVolume.MayCure(error, isBulk: true))
+        {
+            await FullVolume.WaitAsync(cancellationToken).ConfigureAwait(false);
+            throw new RestoreAgainException(error);
+        }
+
+        FullVolume.Reset();
         Load();
     }
+
+    void IWaitsForSpace.AssumeDirectory(string directory) =>
+        FullVolume.File = _runner?.Connection.DataSource ?? $"{directory}{Path.DirectorySeparatorChar}";
 
     /// <summary>Closes the database.</summary>
     public void Dispose()
@@ -207,8 +186,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
     {
         if (disposing)
         {
-            _runner?.Dispose();
-            _runner = null;
+            Close();
         }
     }
 
@@ -245,6 +223,80 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         }
     }
 
+    /// <returns>The index of the newest progress record.</returns>
+    private ulong Open()
+    {
+        if (_runner is { IsDetached: true })
+        {
+            Close();
+        }
+
+        _runner ??= Connect();
+        using CommandRunner.EngineScope scope = Runner.Enter();
+        bool isNew = !Connection.HasTable("coreengine_progress");
+        if (isNew && Connection.Column<long>("SELECT 1 FROM sqlite_schema WHERE name <> 'sqlite_sequence'") is not [])
+        {
+            throw new InvalidOperationException(
+                $"{Connection.DataSource} has tables that were not replicated. Use a new file, and import the data "
+                + "with commands.");
+        }
+
+        string?[] warnings = [Runner.FindLimitation(), SqlConnections.Prepare(Connection, isNew)];
+        _freePages = FreePages.Prepare(Connection, isNew);
+        if (Connection.Column<string>("PRAGMA journal_mode = WAL") is not ["wal"])
+        {
+            throw new NotSupportedException("Snapshots need SQLite's WAL mode. Use a file on a local disk.");
+        }
+
+        _temporary.Provide(Connection);
+
+        // A power loss may undo the latest transactions, which the engine then applies again from its log.
+        _ = Connection.Execute("PRAGMA synchronous = NORMAL");
+        if (!isNew && VerifySchema(Connection))
+        {
+            SqliteFile.Clear(Runner);
+            isNew = true;
+        }
+
+        if (isNew)
+        {
+            SqliteFile.Create(Runner, Record, Schema);
+        }
+
+        warnings.OfType<string>().ToList().ForEach(LogWarning);
+        Load();
+        const string Newest = "SELECT coalesce(max(idx), 0) FROM coreengine_progress WHERE idx >= 0";
+        return (ulong)Connection.Column<long>(Newest)[0];
+    }
+
+    private CommandRunner Connect()
+    {
+        DbConnection connection = SqlConnections.Open(Locate, null);
+        try
+        {
+            FullVolume.File = connection.DataSource;
+            return new(connection, () => Rules.IsStrict);
+        }
+        catch (DbException)
+        {
+            connection.Dispose();
+            throw;
+        }
+
+        DbConnection Locate()
+        {
+            DbConnection created = _connect();
+            FullVolume.File = created.DataSource;
+            return created;
+        }
+    }
+
+    private void Close()
+    {
+        _runner?.Dispose();
+        _runner = null;
+    }
+
     /// <summary>Throws if this release would not have made the file, unless nothing in the file is needed.</summary>
     /// <returns>Whether the file must be created again. One whose restore is unfinished is restored again.</returns>
     private bool VerifySchema(DbConnection connection)
@@ -266,6 +318,9 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
 
         return true;
     }
+
+    /// <summary>What a command of 0.2.0 leaves on the connection outlasts a rollback.</summary>
+    private bool MayRepeat(PersistentBatch batch) => Rules.IsStrict || batch is { Commands.Count: 0, Rise: null };
 
     private void VerifyRestored()
     {
@@ -308,8 +363,16 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         if (Rules.IsStrict && !_isRecorded)
         {
             _ = Connection.Execute("BEGIN IMMEDIATE");
-            Record.Create(Connection, Runner.Settings);
-            _ = Connection.Execute("COMMIT");
+            try
+            {
+                Record.Create(Connection, Runner.Settings);
+                _ = Connection.Execute("COMMIT");
+            }
+            finally
+            {
+                Connection.RollBack();
+            }
+
             _isRecorded = true;
         }
 

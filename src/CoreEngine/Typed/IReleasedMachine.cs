@@ -22,7 +22,7 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>It has restored a snapshot whose JSON had this release's members and migrations.</summary>
     bool HasRestoredOwnLayout { get; }
 
-    /// <summary>What the current batch waits for, with the remedy, if the state machine knows. Thread-safe.</summary>
+    /// <summary>What an open, a batch or a restore waits for, with the remedy, if that is known. Thread-safe.</summary>
     string? Wait { get; }
 
     /// <summary>Receives the outcome of each command. Set before the first; null if nothing is compared.</summary>

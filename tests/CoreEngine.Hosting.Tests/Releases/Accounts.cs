@@ -67,6 +67,9 @@ internal sealed record Release(int Version = 0, string Unit = "")
     /// <summary>Runs at the end of each of a database's migrations.</summary>
     internal string Migration { get; init; } = "";
 
+    /// <summary>Limits the size of a database.</summary>
+    internal SmallVolume? Volume { get; init; }
+
     /// <summary>Writes snapshots that no other release reads.</summary>
     internal bool SpoilsSnapshots { get; init; }
 
@@ -189,7 +192,7 @@ internal sealed partial class OutboxAccount(Release release) : OutboxBalance(rel
 }
 
 internal abstract class SqlBalance(Release release, string path)
-    : ReplicatedDatabase(() => new SqliteConnection($"Data Source={path}")), IAccount
+    : ReplicatedDatabase(() => release.Volume?.Connect(path) ?? new SqliteConnection($"Data Source={path}")), IAccount
 {
     public long Balance => Query("SELECT balance FROM account", static row => row.GetInt64(0))[0];
 

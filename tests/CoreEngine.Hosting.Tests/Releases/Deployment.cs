@@ -160,6 +160,7 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys,
             (_, true) => new OldSqlAccount(release, DatabaseOf(replica)),
             (_, false) => new SqlAccount(release, DatabaseOf(replica)),
         };
+        release.Volume?.Attach((SqlBalance)machine);
         options = options with
         {
             DigestEvery = release.SkipsChecks ? 0 : 4,

@@ -61,6 +61,53 @@ public sealed class RowTreeTests
     }
 
     [Theory]
+    [InlineData(1, 30)]
+    [InlineData(2, 1500)]
+    public void Forks_that_each_change_a_few_rows_stay_apart(int seed, int valueBytesMax)
+    {
+        var random = new Random(seed);
+        List<(RowTree Tree, byte[]?[] Rows)> versions = [(new(), new byte[]?[100])];
+        for (int round = 0; round < 1500; round++)
+        {
+            var former = versions[^(1 + random.Next(int.Min(versions.Count, 2)))];
+            (RowTree tree, byte[]?[] rows) = (former.Tree.Fork(), [.. former.Rows]);
+            for (int left = random.Next(4); left > 0; left--)
+            {
+                byte key = (byte)(random.Next(2) == 0 ? 50 : random.Next(rows.Length));
+                byte[] old = rows[key] ?? [];
+                int before = random.Next(1 + (old.Length / 2));
+                int after = random.Next(1 + (old.Length / 2));
+                byte[] middle = random.GetItems<byte>([0, 1], random.Next(1 + random.Next(valueBytesMax)));
+                tree.Put([key], middle, before, after);
+                rows[key] = [.. old[..before], .. middle, .. old[^after..]];
+                if (random.Next(10) == 0)
+                {
+                    tree.Remove([key]);
+                    rows[key] = null;
+                }
+            }
+
+            versions.Add((tree, rows));
+        }
+
+        (RowTree Tree, byte[]?[] Rows) previous = versions[0];
+        foreach ((RowTree tree, byte[]?[] rows) in versions)
+        {
+            var diff = new RowDiff(previous.Tree, tree);
+            for (byte key = 0; key < rows.Length; key++)
+            {
+                RowPlace row = tree.Find([key]);
+                Assert.True(row.Exists ? rows[key] is { } value && row.Value.SequenceEqual(value) : rows[key] is null);
+                bool isSame = previous.Rows[key] is { } old ? row.Exists && row.Value.SequenceEqual(old) : !row.Exists;
+                Assert.True(isSame || (diff.MoveNext() && diff.Key[0] == key));
+            }
+
+            Assert.False(diff.MoveNext());
+            previous = (tree, rows);
+        }
+    }
+
+    [Theory]
     [InlineData(1, 0)]
     [InlineData(2, 5)]
     [InlineData(3, 40)]

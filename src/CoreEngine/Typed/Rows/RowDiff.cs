@@ -59,7 +59,10 @@ internal sealed class RowDiff(RowTree former, RowTree latter, byte[]? from = nul
             }
             else if (_former.Height == 0 && _latter.Height == 0)
             {
-                return true;
+                if (!TrySkipSharedRows())
+                {
+                    return true;
+                }
             }
             else if (_former.Child == _latter.Child)
             {
@@ -72,6 +75,21 @@ internal sealed class RowDiff(RowTree former, RowTree latter, byte[]? from = nul
         }
 
         return false;
+    }
+
+    /// <summary>Skips the rows that two leaves have in one array.</summary>
+    private bool TrySkipSharedRows()
+    {
+        (RowPlace left, RowPlace right) = (_former.Row, _latter.Row);
+        if (!left.Exists || !right.Exists || left.Slot != right.Slot)
+        {
+            return false;
+        }
+
+        int end = left.Leaf!.SharedUntil(right.Leaf!, left.Slot);
+        _former.SkipTo(end);
+        _latter.SkipTo(end);
+        return end > left.Slot;
     }
 
     /// <summary>A position in one tree: at a row, at a child that has not been entered, or at the end.</summary>
@@ -114,12 +132,14 @@ internal sealed class RowDiff(RowTree former, RowTree latter, byte[]? from = nul
         {
             _parents.Push((Page!, _slot + 1));
             Height--;
-            Enter(Child);
+            Enter(Child!.Prefetched());
         }
 
-        internal void LeavePage()
+        internal void LeavePage() => SkipTo(Page!.Count);
+
+        internal void SkipTo(int slot)
         {
-            _slot = Page!.Count;
+            _slot = slot;
             LeaveIfDone();
         }
 

@@ -9,8 +9,9 @@ namespace CoreEngine.Typed.Rows;
 /// </summary>
 /// <remarks>Rows are no objects, so the garbage collector has little to trace. An inner page has a record without a
 /// value for each child. Its key is a lower bound of the child's keys, and that of the first record is not used.
-/// </remarks>
-internal sealed class RowPage(long owner, bool isLeaf, int capacity)
+/// A copy borrows the array, and keeps one replaced value beside it. In a large table, that is often its only change
+/// before the next fork.</remarks>
+internal sealed class RowPage(long owner, bool isLeaf, byte[] bytes)
 {
     /// <summary>A child can split into several pages before its parent does.</summary>
     internal const int Slots = CountMax + 8;
@@ -18,18 +19,36 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     private const int CountMax = 32;
     private const int BytesMax = 4096;
     private const int LengthBytes = sizeof(ushort);
+    private const sbyte NoSlot = -1;
 
     /// <summary>The object without its arrays, and a cache line for its alignment.</summary>
     private const int ObjectBytes = 384 + 64;
     private const int PrefetchedKeyBytes = 128;
     private const int PrefetchedRowBytes = 256;
 
-    private byte[] _bytes = new byte[capacity];
+    private byte[] _bytes = bytes;
     private Offsets _offsets;
     private KeyHeads _heads;
 
     /// <summary>All keys that are in use share at least so many bytes at their start.</summary>
     private int _prefixBytes;
+
+    /// <summary>Overrides the value in <see cref="_patchSlot"/> of a borrowed array. It never changes.</summary>
+    private byte[]? _patch;
+    private sbyte _patchSlot = NoSlot;
+    private Storage _storage;
+
+    private enum Storage : byte
+    {
+        Own,
+
+        /// <summary>The array and the offsets are those of a page that no tree changes any more.</summary>
+        Borrowed,
+
+        /// <summary>Borrowed, and changed once. The next change copies the array, so later ones allocate nothing.
+        /// </summary>
+        Patched,
+    }
 
     /// <summary>The tree that may change the page. Any other copies it first.</summary>
     internal long Owner => owner;
@@ -55,7 +74,12 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
         return record.Slice(LengthBytes, BinaryPrimitives.ReadUInt16LittleEndian(record));
     }
 
-    internal ReadOnlySpan<byte> ValueAt(int slot) => _bytes.AsSpan(ValueStart(slot).._offsets[slot + 1]);
+    internal ReadOnlySpan<byte> ValueAt(int slot) =>
+        slot == _patchSlot ? _patch : _bytes.AsSpan(ValueStart(slot).._offsets[slot + 1]);
+
+    /// <summary>The first slot from this one on in which two leaves may differ, or <see cref="Count"/>.</summary>
+    internal int SharedUntil(RowPage other, int slot) =>
+        _bytes == other._bytes ? int.Min(PatchFrom(slot), other.PatchFrom(slot)) : slot;
 
     /// <summary>The first slot whose key is at least this one, or <see cref="Count"/>.</summary>
     internal int Search(ReadOnlySpan<byte> key, out bool isEqual)
@@ -111,12 +135,14 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
             return children[slot].Prefetched();
         }
 
+        Prefetch.Object(_patch, PrefetchedKeyBytes);
         Prefetch.Bytes(_bytes.AsSpan(_offsets[slot], int.Min(Used - _offsets[slot], PrefetchedRowBytes)));
         return null;
     }
 
     internal void Insert(int slot, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowPage? child = null)
     {
+        OwnBytes();
         Span<int> offsets = _offsets;
         offsets[slot..(Count + 1)].CopyTo(offsets[(slot + 1)..]);
         Children?.AsSpan(slot..Count).CopyTo(Children.AsSpan(slot + 1));
@@ -141,6 +167,12 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     /// <summary>Replaces a value, apart from so many bytes at its start and its end.</summary>
     internal void Replace(int slot, int keptBefore, int keptAfter, ReadOnlySpan<byte> middle)
     {
+        if (_storage == Storage.Borrowed && TryPatch(slot, keptBefore, keptAfter, middle))
+        {
+            return;
+        }
+
+        OwnBytes();
         int start = ValueStart(slot) + keptBefore;
         int length = _offsets[slot + 1] - keptAfter - start;
         ArgumentOutOfRangeException.ThrowIfNegative(length);
@@ -149,6 +181,7 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
 
     internal void Remove(int slot)
     {
+        OwnBytes();
         Span<int> offsets = _offsets;
         _ = Resize(slot, offsets[slot], offsets[slot + 1] - offsets[slot], 0);
         offsets[(slot + 1)..(Count + 1)].CopyTo(offsets[slot..]);
@@ -158,20 +191,20 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
         Count--;
     }
 
-    /// <summary>Returns a page with the records from a slot on.</summary>
-    internal RowPage Copy(long newOwner, int from = 0)
+    /// <summary>Returns a page with the same records. This one must never change again.</summary>
+    internal RowPage Copy(long newOwner)
     {
-        int start = _offsets[from];
-        var copy = new RowPage(newOwner, Children is null, CapacityFor(Used - start)) { Count = Count - from };
-        _bytes.AsSpan(start..Used).CopyTo(copy._bytes);
-        Children?.AsSpan(from..Count).CopyTo(copy.Children);
-        _heads[from..Count].CopyTo(copy._heads);
-        copy._prefixBytes = _prefixBytes;
-        for (int slot = from; slot <= Count; slot++)
+        var copy = new RowPage(newOwner, Children is null, _bytes)
         {
-            copy._offsets[slot - from] = _offsets[slot] - start;
-        }
-
+            Count = Count,
+            _offsets = _offsets,
+            _heads = _heads,
+            _prefixBytes = _prefixBytes,
+            _patch = _patch,
+            _patchSlot = _patchSlot,
+            _storage = Storage.Borrowed,
+        };
+        Children?.AsSpan(..Count).CopyTo(copy.Children);
         return copy;
     }
 
@@ -179,8 +212,16 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     /// <param name="isAppending">Keys arrive in order, so this page stays full.</param>
     internal RowPage Split(bool isAppending)
     {
+        OwnBytes();
         int kept = isAppending && Children is null ? Count - 1 : Count / 2;
-        RowPage upper = Copy(owner, kept);
+        int start = _offsets[kept];
+        var upper = new RowPage(owner, Children is null, CopyBytes(start)) { Count = Count - kept };
+        for (int slot = kept; slot <= Count; slot++)
+        {
+            upper._offsets[slot - kept] = _offsets[slot] - start;
+        }
+
+        Children?.AsSpan(kept..Count).CopyTo(upper.Children);
         Children?.AsSpan(kept..Count).Clear();
         Count = kept;
         Shrink();
@@ -208,6 +249,54 @@ internal sealed class RowPage(long owner, bool isLeaf, int capacity)
     }
 
     private static int CapacityFor(int used) => (int)long.Min(used + (used >> 3) + 32L, Array.MaxLength);
+
+    private int PatchFrom(int slot) => _patchSlot >= slot ? _patchSlot : Count;
+
+    /// <remarks>The replaced value stays in memory, and <see cref="Used"/> counts it in place of the new one. So both
+    /// must be a small part of the page.</remarks>
+    private bool TryPatch(int slot, int keptBefore, int keptAfter, ReadOnlySpan<byte> middle)
+    {
+        if (_patchSlot != NoSlot && _patchSlot != slot)
+        {
+            return false;
+        }
+
+        ReadOnlySpan<byte> old = ValueAt(slot);
+        ArgumentOutOfRangeException.ThrowIfNegative(old.Length - keptBefore - keptAfter);
+        if (int.Max(_offsets[slot + 1] - _offsets[slot], keptBefore + middle.Length + keptAfter) > Used / 4)
+        {
+            return false;
+        }
+
+        _patch = [.. old[..keptBefore], .. middle, .. old[^keptAfter..]];
+        (_patchSlot, _storage) = ((sbyte)slot, Storage.Patched);
+        return true;
+    }
+
+    private void OwnBytes()
+    {
+        if (_storage != Storage.Own)
+        {
+            StopBorrowing();
+        }
+    }
+
+    private void StopBorrowing()
+    {
+        (byte[]? patch, int slot) = (_patch, _patchSlot);
+        (_bytes, _patch, _patchSlot, _storage) = (CopyBytes(0), null, NoSlot, Storage.Own);
+        if (patch is not null)
+        {
+            Replace(slot, 0, 0, patch);
+        }
+    }
+
+    private byte[] CopyBytes(int start)
+    {
+        byte[] copy = new byte[CapacityFor(Used - start)];
+        _bytes.AsSpan(start..Used).CopyTo(copy);
+        return copy;
+    }
 
     private int CommonPrefixBytes() => Count > First ? KeyAt(First).CommonPrefixLength(KeyAt(Count - 1)) : 0;
 

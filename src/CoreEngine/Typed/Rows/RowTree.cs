@@ -96,11 +96,11 @@ internal sealed class RowTree
     internal void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, int keptBefore = 0, int keptAfter = 0)
     {
         Stamp++;
-        Root = Root is null ? new(_owner, isLeaf: true, 0) : Own(Root);
+        Root = Root is null ? new(_owner, isLeaf: true, []) : Own(Root);
         bool isAppending = Put(Root, key, value, (keptBefore, keptAfter));
         while (Root.IsOverfull)
         {
-            var parent = new RowPage(_owner, isLeaf: false, 0);
+            var parent = new RowPage(_owner, isLeaf: false, []);
             parent.Insert(0, [], [], Root);
             SplitChild(parent, 0, isAppending);
             Root = parent;

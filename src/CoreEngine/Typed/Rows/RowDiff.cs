@@ -70,11 +70,20 @@ internal sealed class RowDiff(RowTree former, RowTree latter, byte[]? from = nul
             }
             else
             {
-                (_former.Height >= _latter.Height ? _former : _latter).Descend();
+                Descend();
             }
         }
 
         return false;
+    }
+
+    private void Descend()
+    {
+        (_former.Height >= _latter.Height ? _former : _latter).Descend();
+        if (_former is { Height: > 0, Row.Slot: 0 } && _latter.Row.Slot == 0 && _latter.Height == _former.Height)
+        {
+            _latter.Page!.PreloadDifference(_former.Page!);
+        }
     }
 
     /// <summary>Skips the rows that two leaves have in one array.</summary>
@@ -132,7 +141,7 @@ internal sealed class RowDiff(RowTree former, RowTree latter, byte[]? from = nul
         {
             _parents.Push((Page!, _slot + 1));
             Height--;
-            Enter(Child!.Prefetched());
+            Enter(Child);
         }
 
         internal void LeavePage() => SkipTo(Page!.Count);

@@ -124,8 +124,9 @@ internal sealed class RowPage(long owner, bool isLeaf, byte[] bytes)
     }
 
     /// <summary>Starts to load what a search for a key will probably read, without waiting for any key.</summary>
+    /// <param name="valueBytes">The length of the row's next value. Another length moves the rows after it.</param>
     /// <returns>The child in which it will probably continue; null in a leaf.</returns>
-    internal RowPage? Preload(ReadOnlySpan<byte> key)
+    internal RowPage? Preload(ReadOnlySpan<byte> key, long valueBytes)
     {
         uint head = KeyHeads.Of(key[int.Min(_prefixBytes, key.Length)..]);
         int slot = int.Max(_heads.Find(head, First, Count).End - 1, 0);
@@ -135,9 +136,29 @@ internal sealed class RowPage(long owner, bool isLeaf, byte[] bytes)
             return children[slot].Prefetched();
         }
 
-        Prefetch.Object(_patch, PrefetchedKeyBytes);
-        Prefetch.Bytes(_bytes.AsSpan(_offsets[slot], int.Min(Used - _offsets[slot], PrefetchedRowBytes)));
+        bool movesRows = _storage == Storage.Own
+            && _offsets[slot + 1] - _offsets[slot] != LengthBytes + key.Length + valueBytes;
+        PreloadRows(slot, movesRows ? BytesMax : PrefetchedRowBytes);
         return null;
+    }
+
+    /// <summary>Starts to load the children in which two inner pages differ, and then their patched rows.</summary>
+    internal void PreloadDifference(RowPage former)
+    {
+        (RowPage[] mine, RowPage[] theirs, int count) = (Children!, former.Children!, int.Min(Count, former.Count));
+        for (int slot = 0; slot < count; slot++)
+        {
+            _ = mine[slot] == theirs[slot] ? default : (mine[slot].Prefetched(), theirs[slot].Prefetched());
+        }
+
+        for (int slot = 0; slot < count; slot++)
+        {
+            if (mine[slot] != theirs[slot] && mine[slot] is { _patch: not null } leaf)
+            {
+                leaf.PreloadRows(leaf._patchSlot, PrefetchedKeyBytes);
+                Prefetch.Object(theirs[slot]._patch, PrefetchedKeyBytes);
+            }
+        }
     }
 
     internal void Insert(int slot, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowPage? child = null)
@@ -249,6 +270,12 @@ internal sealed class RowPage(long owner, bool isLeaf, byte[] bytes)
     }
 
     private static int CapacityFor(int used) => (int)long.Min(used + (used >> 3) + 32L, Array.MaxLength);
+
+    private void PreloadRows(int slot, int bytesMax)
+    {
+        Prefetch.Object(_patch, PrefetchedKeyBytes);
+        Prefetch.Bytes(_bytes.AsSpan(_offsets[slot], int.Min(Used - _offsets[slot], bytesMax)));
+    }
 
     private int PatchFrom(int slot) => _patchSlot >= slot ? _patchSlot : Count;
 

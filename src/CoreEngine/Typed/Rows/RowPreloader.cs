@@ -51,10 +51,11 @@ internal ref struct RowPreloader(ReadOnlySpan<byte> records)
         while (count < searches.Length && reader is { IsValid: true, IsComplete: false })
         {
             // The frame of effects reads as a change of the catalog, unless it is too long for a key.
-            int id = RowChanges.Read(ref reader, out ReadOnlySpan<byte> key, out _).Tree;
+            (int id, _, ulong before, ulong after) =
+                RowChanges.Read(ref reader, out ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value);
             if (rows.RootIfLarge(id, RowsMin) is { } root && _records.Overlaps(key, out int start))
             {
-                searches[count++] = new(root, start, key.Length);
+                searches[count++] = new(root, start, key.Length, (long)(before + after) + value.Length);
             }
         }
 
@@ -68,13 +69,14 @@ internal ref struct RowPreloader(ReadOnlySpan<byte> records)
             hasMore = false;
             foreach (ref Search search in searches)
             {
-                search.Page = search.Page?.Preload(_records.Slice(search.KeyStart, search.KeyLength));
+                search.Page =
+                    search.Page?.Preload(_records.Slice(search.KeyStart, search.KeyLength), search.ValueBytes);
                 hasMore |= search.Page is not null;
             }
         }
     }
 
-    private record struct Search(RowPage? Page, int KeyStart, int KeyLength);
+    private record struct Search(RowPage? Page, int KeyStart, int KeyLength, long ValueBytes);
 
     [InlineArray(SearchesMax)]
     private struct Searches

@@ -6,7 +6,8 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.IO;
-using CoreEngine.Peers;
+using CoreEngine.Members.Founding;
+using CoreEngine.Members.Records;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
 using CoreEngine.Shards;
@@ -140,8 +141,9 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         }
 
         Engine engine = await Engine.OpenAsync(options).ConfigureAwait(false);
-        if (!settings.BootstrapsAlone || engine.Host.Roster.HasGroups
-            || !await LoneStart.HasClusterAsync(options, engine.Host.Loop.Peers, settings.LoneStartWait)
+        Roster roster = engine.Host.Roster;
+        if (!settings.BootstrapsAlone || roster.HasGroups
+            || !await LoneStart.HasClusterAsync(options, roster.Record, engine.Host.Loop.Peers, settings.LoneStartWait)
                 .ConfigureAwait(false))
         {
             return engine;
@@ -155,7 +157,6 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
                 + $"old replicas first. To rejoin them instead, remove RestoreFrom and empty {options.Directory}.");
         }
 
-        LoneStart.RememberCluster(options);
         logger.JoinsInstead(options.Replica);
         return await Engine.OpenAsync(options with { Join = true }).ConfigureAwait(false);
     }

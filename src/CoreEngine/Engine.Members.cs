@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Members.Changes;
 using CoreEngine.Model;
 
 namespace CoreEngine;
@@ -67,7 +68,7 @@ public sealed partial class Engine
         const string Distinct = "must have distinct replica IDs from 1";
         OptionsCheck.Require(AreValid([.. set.Select(static member => member?.Replica ?? 0)]), nameof(set), Distinct);
         OptionsCheck.Require(AreValid([.. remove]), nameof(remove), Distinct);
-        return Reconfiguration.ReplicaApprovals.ApproveAsync(_host, set, remove, cancellationToken);
+        return ReplicaApprovals.ApproveAsync(_host, set, remove, cancellationToken);
     }
 
     /// <summary>Stops the <see cref="PendingReplicaChange"/>. Its completed steps are not undone.</summary>

@@ -209,7 +209,7 @@ public sealed partial class Engine : IAsyncDisposable
         _host.RemoveGroupAsync(id, deletes: true, cancellationToken);
 
     /// <summary>Opens a numbered document, which has its own log and settings, and starts replicating it.</summary>
-    /// <remarks>The cluster's first document needs every initial member to open one. After that, a majority is needed
+    /// <remarks>The cluster's first document needs every running member to open one. After that, a majority is needed
     /// only to register a new name and ID, or if the document is older than this replica's actor ID. A call that was
     /// cancelled, timed out or refused for its name or ID can be retried. See also <see cref="Documents"/>.</remarks>
     /// <param name="name">The document's name. Names and IDs correspond one to one across the cluster.</param>

@@ -64,7 +64,7 @@ internal static class FolderOrder
         return seen;
     }
 
-    private static string FolderOf(string path) => path.Split('/')[2];
+    private static string FolderOf(string path) => FolderRules.LayerOf(path).Replace('.', '/');
 
     private static IEnumerable<string> TypesIn(SourceFile file) =>
         from space in file.Syntax.ChildNodes().OfType<BaseNamespaceDeclarationSyntax>()

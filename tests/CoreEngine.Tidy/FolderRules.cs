@@ -24,7 +24,14 @@ internal static class FolderRules
     internal static IEnumerable<Finding> Cycles(IEnumerable<SourceFile> files) => files
         .Where(file => file.Path.Split('/') is ["src", _, _, _, ..])
         .GroupBy(file => file.Path.Split('/')[1])
-        .SelectMany(project => Cycles(project.Key, project.ToLookup(file => file.Path.Split('/')[2])));
+        .SelectMany(project => Cycles(project.Key, project.ToLookup(file => LayerOf(file.Path))));
+
+    /// <summary>A file's top-level folder. Each subfolder of the engine's Members is a layer of its own.</summary>
+    internal static string LayerOf(string path) => path.Split('/') switch
+    {
+        ["src", "CoreEngine", "Members", var part, _] => $"Members.{part}",
+        var parts => parts[2],
+    };
 
     private static IEnumerable<Finding> Cycles(string project, ILookup<string, SourceFile> folders)
     {

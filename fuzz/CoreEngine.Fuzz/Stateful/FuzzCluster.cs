@@ -2,9 +2,9 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
-using CoreEngine.Autopilot;
-using CoreEngine.Context;
 using CoreEngine.Loop;
+using CoreEngine.Members.Autopilot;
+using CoreEngine.Members.Records;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Simulation;
 
@@ -46,7 +46,10 @@ internal sealed class FuzzCluster : IDisposable
         {
             replica.Opening = static (loop, _, _, _) =>
             {
-                loop.Shard.Roster = new Roster(loop.Shard.Options, []) { Fence = static _ => { } };
+                loop.Shard.Roster = new Roster(loop.Shard.Options, [], 0, new(loop.Shard.Options, new()))
+                {
+                    Fence = static _ => { },
+                };
                 foreach (GroupRuntime open in loop.Groups)
                 {
                     loop.Shard.Roster.Update(open.Options, Configuration.None, open.Configuration);

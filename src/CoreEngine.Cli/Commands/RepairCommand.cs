@@ -2,7 +2,7 @@ using System;
 using System.CommandLine;
 using System.IO;
 using CoreEngine.IO.Ring;
-using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 
 namespace CoreEngine.Cli.Commands;
 

@@ -5,7 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
-using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 
 namespace CoreEngine.Clients.Serving;
 

@@ -1,8 +1,8 @@
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Members.Changes;
 using CoreEngine.Model;
-using CoreEngine.Reconfiguration;
 using CoreEngine.Releases;
 
 namespace CoreEngine.Hosting.Admin;

@@ -41,7 +41,7 @@ internal sealed class HostSettings
         RestoreFrom = ReadPath(section.GetSection(nameof(RestoreFrom)));
         RestoreFromCluster = binder.Get<ClusterId?>(section.GetSection(nameof(RestoreFromCluster)));
         LoneStartWait = binder.Get<TimeSpan?>(section.GetSection(nameof(LoneStartWait)))
-            ?? Peers.LoneStart.DefaultWait(DurationLimits.Apply(engine));
+            ?? Members.Founding.LoneStart.DefaultWait(DurationLimits.Apply(engine));
         binder.Require(LoneStartWait.TotalDays is >= 0 and <= 7, section, nameof(LoneStartWait), "must be 0 to 7d");
         AdminTokenFile = ReadPath(section.GetSection(nameof(AdminTokenFile)));
         Delete = [.. binder.Children(section.GetSection(nameof(Delete))).Select(binder.Get<string>).OfType<string>()];

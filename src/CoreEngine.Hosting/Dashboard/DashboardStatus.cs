@@ -8,7 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Histories;
 using CoreEngine.IO;
-using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using Microsoft.AspNetCore.Http;

@@ -12,18 +12,21 @@ internal static class DurableFile
     internal static void Write(string directory, string name, string text)
     {
         string temporary = name + ".new";
-        int pages = (Encoding.UTF8.GetByteCount(text) / AlignedSlab.Alignment) + 1;
-        using var buffer = new AlignedSlab(pages * AlignedSlab.Alignment);
-        int length = Encoding.UTF8.GetBytes(text, buffer.GetSpan());
         using var steps = new Steps(directory, name);
         steps.Delete(temporary);
         int file = steps.Run(IoKind.Open, temporary, flags: IoFlags.Create);
-        if (length > 0)
-        {
-            steps.Write(file, buffer.Address, length);
-        }
-
+        steps.Write(file, 0, text);
         steps.Publish(file, temporary);
+    }
+
+    /// <summary>Replaces a part of a file, which needs no free space. A power cut can tear that part.</summary>
+    /// <exception cref="IOException">A step failed.</exception>
+    internal static void Overwrite(string directory, string name, int offset, string text)
+    {
+        using var steps = new Steps(directory, name);
+        int file = steps.Run(IoKind.Open, name);
+        steps.Write(file, offset, text);
+        steps.Publish(file, name);
     }
 
     /// <summary>Creates a file whose existence is the fact. It stays empty if the disk has no block for the text.
@@ -107,10 +110,13 @@ internal static class DurableFile
             _ = Check(result == -Errno.NoEntry ? 0 : result);
         }
 
-        internal void Write(int file, nint buffer, int length)
+        internal void Write(int file, int offset, string text)
         {
-            int written = Check(_io.Run(new IoOp(IoKind.Write, IoFlags.None, file, 0, buffer, length)));
-            _ = Check(written == length ? 0 : -Errno.NoSpace);
+            int pages = (Encoding.UTF8.GetByteCount(text) / AlignedSlab.Alignment) + 1;
+            using var buffer = new AlignedSlab(pages * AlignedSlab.Alignment);
+            int length = Encoding.UTF8.GetBytes(text, buffer.GetSpan());
+            var write = new IoOp(IoKind.Write, IoFlags.None, file, offset, buffer.Address, length);
+            _ = Check(length == 0 || Check(_io.Run(write)) == length ? 0 : -Errno.NoSpace);
         }
 
         internal void Publish(int file, string temporary)

@@ -16,7 +16,7 @@ namespace CoreEngine.Protocol.Raft;
 /// empty, it and the third would be a majority without the entry. But a reformatted directory has a new incarnation,
 /// and an empty replica counts only if all initial members, or one that has bootstrapped, name that incarnation.
 /// Bootstrapped members name the old one, so a wiped replica stays a non-member until it is removed and added again.
-/// The cost is that the first start needs every initial member.
+/// The cost is that a cluster's first group needs every initial member. For later ones, see <see cref="Excuse"/>.
 /// Members also compare digests of the incarnations they know, and bootstrap only if all match. Otherwise a disk wiped
 /// during bootstrap could leave two members with different incarnations for it, and its vote would count twice.
 /// </remarks>
@@ -54,6 +54,33 @@ internal static class Bootstrap
             state.Options.InitialMembers = Configuration.OfVoters(voters, level);
             (state.InitialIncarnations, state.IncarnationDigests) = (new ulong[voters.Length], new uint[voters.Length]);
             (state.PlanDigest, state.BootstrapDeadlineNs, state.BootstrapRetryNs) = (0, state.NowNs, 0);
+            state.ExcusedMembers = 0;
+        }
+    }
+
+    /// <summary>Lets a majority bootstrap without the other initial members, if all of it excuses the same ones.
+    /// </summary>
+    /// <remarks>The caller must know that the group has not formed with other members. Those that are excused later
+    /// learn the configuration from a peer, as after a crash during bootstrap.</remarks>
+    /// <param name="absent">For each initial member, its incarnation if it is excused, and otherwise 0.</param>
+    internal static void Excuse(RaftState state, ReadOnlySpan<ulong> absent)
+    {
+        Invariant.Holds(IsPending(state));
+        Invariant.Holds(absent.Length == state.InitialIncarnations!.Length);
+        bool isAllowed = 2 * absent.Count(0UL) > absent.Length && !state.HasPeerBootstrapped;
+        ulong excused = 0;
+        for (int i = 0; isAllowed && i < absent.Length; i++)
+        {
+            if (absent[i] != 0)
+            {
+                excused |= 1UL << i;
+                state.InitialIncarnations[i] = absent[i];
+            }
+        }
+
+        if (excused != state.ExcusedMembers)
+        {
+            (state.ExcusedMembers, state.BootstrapDeadlineNs) = (excused, state.NowNs);
         }
     }
 
@@ -284,6 +311,11 @@ internal static class Bootstrap
         bool agree = true;
         for (int i = 0; i < state.IncarnationDigests!.Length; i++)
         {
+            if (((state.ExcusedMembers >> i) & 1) != 0)
+            {
+                continue;
+            }
+
             agree &= i == self || state.IncarnationDigests[i] == table;
         }
 
@@ -309,8 +341,10 @@ internal static class Bootstrap
             return 0;
         }
 
-        uint digest = 0;
+        // The digest covers the excused members, so only replicas that excuse the same ones agree.
         Span<byte> encoded = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(encoded, state.ExcusedMembers);
+        uint digest = state.ExcusedMembers == 0 ? 0 : Crc32C.Compute(encoded);
         foreach (ulong incarnation in known)
         {
             BinaryPrimitives.WriteUInt64LittleEndian(encoded, incarnation);

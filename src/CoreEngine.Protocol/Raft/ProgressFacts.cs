@@ -55,7 +55,7 @@ internal static class ProgressFacts
     private static ulong MissingInitialMembers(RaftState state)
     {
         int self = state.Options.InitialMembers!.IndexOf(state.Options.Replica);
-        ulong silent = 0;
+        ulong silent = state.ExcusedMembers;
         ulong unconfirmed = 0;
         for (int i = 0; i < state.InitialIncarnations!.Length; i++)
         {

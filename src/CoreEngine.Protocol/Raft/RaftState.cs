@@ -318,6 +318,9 @@ internal sealed class RaftState
     /// <summary>Each initial member's digest of the incarnations that it knows; 0 until it knows all.</summary>
     internal uint[]? IncarnationDigests;
 
+    /// <summary>The initial members that bootstrap does not wait for, one bit each in ID order. A minority.</summary>
+    internal ulong ExcusedMembers;
+
     /// <summary>The group's share of each link; see <see cref="Progress.HasSpace"/>.</summary>
     internal int InflightCreditBytes = int.MaxValue;
 

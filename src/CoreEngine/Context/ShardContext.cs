@@ -7,6 +7,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
+using CoreEngine.Members.Records;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Telemetry;

@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Membership;
@@ -248,11 +249,11 @@ internal sealed class DocumentOpenings
 
     private async Task<ControlGroup> OpenControlAsync()
     {
-        GroupOptions options = ControlGroup.Options with { RemovedAt = Retirement.EpochOf(_host.Options) };
+        GroupOptions options = ControlGroup.Options with { RemovedAt = _host.Roster.Record.Current.RetiredAt };
         var machine = new ControlMachine { Standing = _host.Standing };
         Group group = await _host.OpenGroupAsync(ControlGroup.Name, machine, options, default).ConfigureAwait(false);
         var control = new ControlGroup(group) { Verdict = Retirement.AwaitVerdictAsync(group, _host) };
-        Recording = Retirement.RecordAsync(group, _host.Standing.Fence, _host.Options, options.RemovedAt);
+        Recording = Retirement.RecordAsync(group, _host.Standing.Fence, options.RemovedAt);
         _host.Loop.Post(() =>
         {
             DocumentTurns turns = _host.Loop.Service<DocumentTurns>();

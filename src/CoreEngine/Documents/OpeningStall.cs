@@ -42,8 +42,8 @@ internal static class OpeningStall
             : [.. loop.Shard.Options.Peers.Select(static peer => peer.Replica)];
         uint[] down = [.. peers.Where(peer => !loop.Peers.IsLinked(peer))];
         string need = control.Runtime.Configuration.Epoch == 0
-            ? "The cluster's first document needs every initial member to be running. For a numbered one, each must "
-                + "also open a document."
+            ? "The cluster's first document needs every initial member to be running, or a majority while a group is "
+                + "open. For a numbered one, each must also open a document."
             : document is { ControlClient.AwaitsAllMembers: true }
             ? NeedsActorId
             : "This opening needs a majority of the members, and one that has the document's data.";

@@ -7,6 +7,7 @@ using CoreEngine.Context;
 using CoreEngine.Documents;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 
 namespace CoreEngine.Histories;
 

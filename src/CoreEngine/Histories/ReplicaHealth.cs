@@ -1,7 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 
 namespace CoreEngine.Histories;
 

@@ -3,8 +3,9 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Context;
 using CoreEngine.Loop;
+using CoreEngine.Members.Records;
+using CoreEngine.Members.Standings;
 using CoreEngine.Model;
 
 namespace CoreEngine.Lifecycle;

@@ -5,6 +5,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
+using CoreEngine.Members.Records;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;

@@ -4,6 +4,8 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
+using CoreEngine.Members.Founding;
+using CoreEngine.Members.Records;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
@@ -361,7 +363,27 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             || (!loop.Shard.Options.Join && voters.SequenceEqual(roster.Configured));
         int level = int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest);
         Bootstrap.Replan(raft.State, roster.WithoutUnrestored(group.Id, voters), level, mayBegin);
+        if (Bootstrap.IsPending(raft.State) && raft.State.Options.Backup == 0)
+        {
+            ExcuseAbsent(raft.State, roster);
+        }
+
         return true;
+    }
+
+    /// <summary>Replicas that start together have time to connect first.</summary>
+    private void ExcuseAbsent(RaftState state, Roster roster)
+    {
+        Configuration plan = state.Options.InitialMembers!;
+        Span<ulong> absent = stackalloc ulong[Limits.ReplicasMax];
+        absent = absent[..plan.Members.Length];
+        absent.Clear();
+        if (loop.Shard.Now >= group.Context.EmptyUntilNs)
+        {
+            MajorityStart.FindAbsent(loop, roster, group.Id, plan, absent);
+        }
+
+        Bootstrap.Excuse(state, absent);
     }
 
     private static bool IsFromFormedGroup(in FrameHeader header, ReadOnlySpan<byte> body) =>

@@ -6,7 +6,6 @@ using System.Linq;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Autopilot;
 using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
@@ -17,9 +16,12 @@ using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
+using CoreEngine.Members.Autopilot;
+using CoreEngine.Members.Changes;
+using CoreEngine.Members.Records;
+using CoreEngine.Members.Standings;
 using CoreEngine.Model;
 using CoreEngine.Raft;
-using CoreEngine.Reconfiguration;
 using CoreEngine.Recovery;
 using CoreEngine.Threading;
 
@@ -49,7 +51,8 @@ internal sealed class EngineHost : IEngineHost
         CredentialStore? credentials,
         ShardStorage[] storages,
         EngineShard[] shards,
-        ShardPlacement placement)
+        ShardPlacement placement,
+        ReplicaRecord record)
     {
         Options = options;
         _lock = directoryLock;
@@ -62,9 +65,13 @@ internal sealed class EngineHost : IEngineHost
         _log = log;
         Changes = new ReplicaChanges(this, Documents);
         uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
-        bool wasRestored = stored is [] && shards.Any(static it => it.Loop.Shard.Snapshots.Groups.Count > 0);
-        Roster = new(options, stored) { Fence = id => Standing!.StopSecondCluster(id), WasRestored = wasRestored };
-        Standing = new ReplicaStanding(this);
+        Roster = new(options, stored, Incarnation, new(options, record))
+        {
+            Fence = id => Standing!.StopSecondCluster(id),
+            WasRestored = stored is [] && shards.Any(static it => it.Loop.Shard.Snapshots.Groups.Count > 0),
+        };
+        Roster.Record.Apply(new RecordEvent.Started(Roster.HasGroups, Roster.WasRestored, options.Layout is not null));
+        Standing = new(options, Roster, [.. shards.Select(static it => it.Loop)], ((IEngineHost)this).ReplicatedGroups);
         Histories = new HistoryList(this, Documents);
         Housekeeping = new(error => options.Report(LogEvent.CheckFailed, $"a periodic check failed: {error}"));
         foreach (EngineShard shard in shards)
@@ -77,11 +84,8 @@ internal sealed class EngineHost : IEngineHost
 
         Loop.Services.Add(new ControlInvitations(Documents));
         _stopped = EndAsync();
-        if (options.Layout is { } layout)
-        {
-            Loop.Services.Add(new IntentExchange(Loop, layout.Replicas, Standing));
-            Pilot = new ClusterPilot(this, Changes, layout);
-        }
+        Loop.Services.Add(new IntentExchange(Loop, options.Layout?.Replicas, Standing));
+        Pilot = options.Layout is { } layout ? new ClusterPilot(this, Changes, layout) : null;
     }
 
     public EngineOptions Options { get; }
@@ -296,9 +300,9 @@ internal sealed class EngineHost : IEngineHost
                 $"the data directory {options.Directory} does not exist; run '{options.FormatCommand}' first");
         }
 
-        ReplicaStanding.RequireNotStopped(options);
         CpuAffinity.Verify(options);
         DirectoryLock directoryLock = undo.Push(DirectoryLock.Acquire(options.Directory));
+        ReplicaRecord record = ReplicaStanding.ReadUnlessStopped(options.Directory);
         var placement = new ShardPlacement(options.Shards);
         var storages = new ShardStorage[options.Shards];
         for (int shard = 0; shard < storages.Length; shard++)
@@ -309,16 +313,18 @@ internal sealed class EngineHost : IEngineHost
             RecordGroups(placement, storages[shard]);
         }
 
-        CredentialStore? credentials = OpenCredentials(options, storages[0], undo);
+        CredentialStore? credentials = TransportSetup.OpenCredentials(options, storages[0]) is { } opened
+            ? undo.Push(opened)
+            : null;
         TransportListener? listener = Ambient.Network is null
-            ? undo.Push(new TransportListener(TransportOptionsOf(options, storages[0], credentials)))
+            ? undo.Push(new TransportListener(TransportSetup.OptionsOf(options, storages[0], credentials)))
             : null;
         var transports = new OpenedTransport[options.Shards];
         var shards = new EngineShard[options.Shards];
         for (int shard = 0; shard < shards.Length; shard++)
         {
             ShardStorage storage = storages[shard];
-            TransportOptions transportOptions = TransportOptionsOf(options, storage, credentials);
+            TransportOptions transportOptions = TransportSetup.OptionsOf(options, storage, credentials);
             transports[shard] = PeerTransportChoice.Open(options, storage.Uring, transportOptions, listener);
             storage.IsNetworkFallback = transports[shard].IsFallback;
             ITransport transport = undo.Push(transports[shard].Transport);
@@ -326,10 +332,10 @@ internal sealed class EngineHost : IEngineHost
             shards[shard] = new EngineShard(options, storages[shard], carrier);
         }
 
-        Array.ForEach(transports, static opened => opened.Start());
+        Array.ForEach(transports, static it => it.Start());
         listener?.Acceptor.Start();
-        var host = new EngineHost(options, log, directoryLock, listener, credentials, storages, shards, placement);
-        return host.Start(storages, undo);
+        return new EngineHost(options, log, directoryLock, listener, credentials, storages, shards, placement, record)
+            .Start(storages, undo);
     }
 
     private static EngineHost OpenInMemory(EngineOptions options, MemoryNode node, HostLog log, UndoStack undo)
@@ -347,7 +353,8 @@ internal sealed class EngineHost : IEngineHost
             shards[shard] = new EngineShard(options, storage, transport);
         }
 
-        return new EngineHost(options, log, null, null, null, storages, shards, placement).Start(storages, undo);
+        return new EngineHost(options, log, null, null, null, storages, shards, placement, ReplicaRecord.Unwritten)
+            .Start(storages, undo);
     }
 
     private static void RecordGroups(ShardPlacement placement, ShardStorage storage)
@@ -367,7 +374,7 @@ internal sealed class EngineHost : IEngineHost
         Housekeeping.Start();
         _upkeep = Task.WhenAll(
             Pilot?.RunAsync(_shards[0].Stopped, Housekeeping) ?? Task.CompletedTask,
-            Standing.Markers.RetryAsync(Housekeeping));
+            Roster.Record.KeepAsync(Housekeeping));
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();
@@ -418,45 +425,6 @@ internal sealed class EngineHost : IEngineHost
 
     private static EngineOpenException CannotOpen(EngineOptions options, Exception error) =>
         new($"replica {options.Replica} cannot open {options.Directory}: {error.Message}", error);
-
-    private static CredentialStore? OpenCredentials(EngineOptions options, ShardStorage storage, UndoStack undo)
-    {
-        if (options.TransportSecurity is not { } security)
-        {
-            return null;
-        }
-
-        var files = new CredentialFiles(security.CertificateFile, security.KeyFile, security.TrustFile);
-        ClusterId cluster = storage.Log.Identity.Cluster;
-        return undo.Push(
-            new CredentialStore(files, cluster, options.Replica, security.ReloadEvery, options.Report));
-    }
-
-    private static TransportOptions TransportOptionsOf(
-        EngineOptions options, ShardStorage storage, CredentialStore? credentials)
-    {
-        return new TransportOptions
-        {
-            Replica = options.Replica,
-            Incarnation = storage.Log.Identity.Incarnation,
-            Cluster = storage.Log.Identity.Cluster,
-            Admits = storage.Recovery.Peers.Admits,
-            OnFeatures = storage.Recovery.Peers.RecordFeatures,
-            AcceptsUnknown = true,
-            DialsAll = options.Join,
-            Listen = options.Listen,
-            WarningAfter = options.PeerWarningAfter,
-            Credentials = credentials,
-            TrustedNetwork = options.TrustedNetwork,
-            FabricProvider = options.FabricProviderInUse,
-            Peers = [.. options.Peers.Select(static peer => new TransportPeer(peer.Replica, peer.EndPoint))],
-            Seed = Ambient.NextRandom(),
-            Shard = (byte)storage.Number,
-            Shards = (byte)options.Shards,
-            Wake = storage.Ring.Wake,
-            Log = options.Report,
-        };
-    }
 
     /// <summary>Releases the shared resources after the last shard stops. A fault stops only its shard.</summary>
     private async Task EndAsync()

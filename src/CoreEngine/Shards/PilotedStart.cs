@@ -4,10 +4,11 @@ using System.Linq;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Autopilot;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
-using CoreEngine.Peers;
+using CoreEngine.Members.Autopilot;
+using CoreEngine.Members.Founding;
+using CoreEngine.Members.Records;
 
 namespace CoreEngine.Shards;
 
@@ -46,7 +47,7 @@ internal sealed class PilotedStart(EngineOptions options)
     internal async Task<Engine> OpenAsync(CancellationToken cancellationToken)
     {
         string[]? found = IsFormatted(options.Directory) ? null : await InitializeAsync().ConfigureAwait(false);
-        bool joins = LoneStart.IsRemembered(options);
+        bool joins = RecordFile.Read(options.Directory).Entry is EntryPhase.Waiting or EntryPhase.Joining;
         Engine engine = await Engine.OpenAsync(options with { Join = joins }, cancellationToken).ConfigureAwait(false);
         EngineHost host = engine.Host;
         StartStep step = await ListenAsync(host).ConfigureAwait(false);
@@ -65,13 +66,19 @@ internal sealed class PilotedStart(EngineOptions options)
             return engine;
         }
 
-        await engine.DisposeAsync().ConfigureAwait(false);
+        await using (engine.ConfigureAwait(false))
+        {
+            if (objection is null)
+            {
+                host.Roster.Record.Require(new RecordEvent.HeardCluster());
+            }
+        }
+
         if (objection is not null)
         {
             throw new EngineOpenException(objection + Undo(found));
         }
 
-        LoneStart.RememberCluster(options);
         return await OpenAsync(cancellationToken).ConfigureAwait(false);
     }
 

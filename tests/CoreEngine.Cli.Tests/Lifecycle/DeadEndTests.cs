@@ -4,6 +4,7 @@ using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using CoreEngine.Hosting;
+using CoreEngine.Members.Changes;
 using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -269,9 +270,11 @@ public sealed class DeadEndTests
     }
 
     [SimulatedTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_newcomer_is_added_again_if_the_group_loses_its_uncommitted_addition(bool coordinatorResumes)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task A_newcomer_is_added_again_if_the_group_loses_its_uncommitted_addition(
+        bool leaderReturns, bool isLeaderWiped)
     {
         var hosts = new HostedDeployment(Parts.Group);
         await using var site = new Site(hosts) { IsIdle = true };
@@ -295,8 +298,9 @@ public sealed class DeadEndTests
         site.SetPartition(4, 1);
         await site.StartAsync(followers);
         await UntilAsync(() => GroupAt(followers[0]).Status.Leader != 0);
-        await site.StartAsync(coordinatorResumes ? [leader] : []);
-        await Ambient.Delay(5000);
+        await site.WipeAsync(isLeaderWiped ? [leader] : []);
+        await site.StartAsync(leaderReturns ? [leader] : []);
+        await Ambient.Delay(isLeaderWiped ? 15_000 : 5000);
         Assert.Equal([4], site.Running.Where(id => Lists(id, 4)));
         site.SetPartition(4, 0);
 
@@ -305,7 +309,7 @@ public sealed class DeadEndTests
 
         bool Lists(int at, uint replica) => GroupAt(at).Runtime.Configuration.Find(replica) is not null;
 
-        Group GroupAt(int id) => Reconfiguration.GroupSteps.GroupsOf(hosts.Get<Engine>(id).Host).Single();
+        Group GroupAt(int id) => GroupSteps.GroupsOf(hosts.Get<Engine>(id).Host).Single();
     }
 
     [SimulatedFact]
@@ -343,7 +347,8 @@ public sealed class DeadEndTests
         Task<bool> second = site.AdminAsync(2, "add", "5", address);
         await UntilAsync(() => hosts.Get<Engine>(2).PendingReplicaChange is { HasBegun: true });
         site.SetPartition(1, 0);
-        await UntilAsync(() => Regex.IsMatch($"{hosts.Get<Engine>(2).PendingReplicaChange?.Status}", "another change"));
+        await UntilAsync(() => Regex.IsMatch(
+            $"{hosts.Get<Engine>(2).PendingReplicaChange?.Status}", "another change.*'tenant' cannot heal"));
         await hosts.SetTenantAsync(isOpen: true);
 
         await site.UntilAsync(() => Task.FromResult(

@@ -11,6 +11,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting;
 using CoreEngine.Hosting.Tests;
+using CoreEngine.Members.Changes;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
@@ -231,7 +232,7 @@ internal sealed partial class HostedDeployment : IDeployment
 
     internal IEnumerable<string> DescribeGroups() =>
         from id in _running.Keys.Order()
-        from it in Reconfiguration.GroupSteps.GroupsOf(Get<Engine>(id).Host)
+        from it in GroupSteps.GroupsOf(Get<Engine>(id).Host)
         let members = it.Runtime.Configuration.Members.ToArray()
             .Select(static row => $"{row.Replica} {row.Kind} {row.Incarnation & 0xffff:x4}")
         select $"replica {id}, '{it.Name}': leader {it.Status.Leader}, committed {it.Frontiers.Committed}, "

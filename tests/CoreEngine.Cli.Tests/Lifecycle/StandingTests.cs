@@ -3,6 +3,7 @@ using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
+using CoreEngine.Members.Records;
 using CoreEngine.Simulation.Engines;
 using Xunit;
 
@@ -40,7 +41,13 @@ public sealed class StandingTests
         await Ambient.Delay(1000);
         string directory = site.Deployment.DirectoryOf(3);
         VirtualEnvironment.Current.VolumeAt(directory).FreeBytes = isFull ? 0 : null;
-        DirectoryInfo? obstacle = isFull ? null : Directory.CreateDirectory(Path.Combine(directory, "outside.txt.new"));
+        string path = Path.Combine(directory, RecordFile.Name);
+        DirectoryInfo? obstacle = isFull ? null : Directory.CreateDirectory($"{path}.new");
+        if (!isFull)
+        {
+            File.Delete(path);
+        }
+
         ((HostedDeployment)site.Deployment).Get<Engine>(3).Host.Standing.Exclude("it is not a member");
         obstacle?.Delete();
         await Ambient.Delay(isFull ? 0 : 1000);
@@ -89,6 +96,27 @@ public sealed class StandingTests
 
         await site.UntilAsync(async () => await hosts.CheckAsync(5) is var health
             && Regex.IsMatch(health.Text, "the change of replica 4 waits: .*'tenant'") ? null : $"{health}");
+    }
+
+    [SimulatedFact]
+    public async Task An_abandoned_change_is_not_reported_as_a_cause()
+    {
+        await using Site site = await FormAsync(3, Parts.Group | Parts.Tenant);
+        var hosts = (HostedDeployment)site.Deployment;
+        await hosts.SetTenantAsync(isOpen: false);
+        await site.WipeAsync([3]);
+        await site.StartAsync(3);
+        await site.UntilUnreadyAsync(3, "'tenant' cannot heal");
+
+        int coordinator = site.Running.First(id => hosts.Get<Engine>(id).PendingReplicaChange is not null);
+        Assert.True(await site.AdminAsync(coordinator, "abandon"));
+        for (int look = 0; look < 50; look++)
+        {
+            await Ambient.Delay(200);
+            Assert.DoesNotMatch("was abandoned", $"{await hosts.CheckAsync(coordinator)} {await hosts.CheckAsync(3)}");
+        }
+
+        await site.UntilUnreadyAsync(3, "'tenant' cannot heal");
     }
 
     private static async Task<Site> FormAsync(int replicas, Parts parts = Parts.Named)

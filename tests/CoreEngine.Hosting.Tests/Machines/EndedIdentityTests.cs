@@ -1,6 +1,7 @@
 using System;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Members.Records;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Transactions;
@@ -26,7 +27,7 @@ public sealed class EndedIdentityTests
         Assert.Equal((Outcome.Refused, RefusalCode.Removed), (receipt.Outcome, receipt.Refusal.Code));
         Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(3, "ready")).Status);
 
-        await Polling.UntilAsync(() => File.Exists(Path.Combine(cluster.DirectoryOf(3), "retired.txt")));
+        await Polling.UntilAsync(() => RecordFile.Read(cluster.DirectoryOf(3)).RetiredAt != 0);
         await cluster.StopAsync([1, 2, 3], losesDisks: false);
         await cluster.StartAsync(3);
         Assert.Equal(RefusalCode.Removed, (await (await OpenAsync(3)).Counter("n").AddAsync(1)).Refusal.Code);

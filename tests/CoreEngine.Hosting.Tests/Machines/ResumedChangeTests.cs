@@ -3,8 +3,8 @@ using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Threading.Tasks;
+using CoreEngine.Members.Changes;
 using CoreEngine.Model;
-using CoreEngine.Reconfiguration;
 using Xunit;
 using StuckOwner = CoreEngine.Hosting.Tests.Machines.ReplicaChangeTests.StuckOwner;
 

@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Members.Records;
 using CoreEngine.Model;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -90,7 +91,7 @@ public sealed class SecondClusterTests
 
         Assert.Null(cluster.Engine(1).Fault);
         Assert.Equal(2, await cluster.CountAsync(1, "a"));
-        Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "second-cluster.txt")));
+        Assert.Equal(ExitPhase.None, RecordFile.Read(cluster.DirectoryOf(1)).Exit);
     }
 
     private static async Task GrowAsync(HostCluster cluster)

@@ -3,8 +3,8 @@ using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Admin;
+using CoreEngine.Members.Changes;
 using CoreEngine.Model;
-using CoreEngine.Reconfiguration;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 

@@ -2,9 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Autopilot;
+using CoreEngine.Members.Autopilot;
+using CoreEngine.Members.Founding;
+using CoreEngine.Members.Records;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 using CoreEngine.Simulation.Byzantine;
 using CoreEngine.Simulation.Tests.Restores;
 
@@ -44,7 +45,6 @@ internal sealed class LayoutSimulation(Site site, bool hasInSyncSet)
             Site.Require(step == StartStep.Join, "it takes itself for a founder");
         }
 
-        LoneStart.RememberCluster(slow.Options);
         site.HasDocument = true;
         await Task.WhenAll(site.Servers.Select(static node => node.KillAsync()));
         site.Servers.Add(slow);
@@ -78,7 +78,7 @@ internal sealed class LayoutSimulation(Site site, bool hasInSyncSet)
         await RunAsync(10 * Second, site.Heal);
         EngineServer founder = await WipeAsync(1, replicas: 1);
         founder.Format();
-        LoneStart.RememberCluster(founder.Options);
+        RecordFile.Write(founder.Options.Directory, new() { Entry = EntryPhase.Waiting });
         site.Servers.Add(founder);
         await AuditAsync();
     }

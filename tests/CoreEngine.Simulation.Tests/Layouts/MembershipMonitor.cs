@@ -1,8 +1,8 @@
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using CoreEngine.Members.Changes;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Reconfiguration;
 using CoreEngine.Simulation.Tests.Restores;
 
 namespace CoreEngine.Simulation.Tests.Layouts;

@@ -1,5 +1,5 @@
 using System.Linq;
-using CoreEngine.Autopilot;
+using CoreEngine.Members.Autopilot;
 using CoreEngine.Protocol.Membership;
 using Xunit;
 

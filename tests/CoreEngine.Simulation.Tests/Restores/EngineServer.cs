@@ -5,8 +5,8 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
+using CoreEngine.Members.Founding;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 using CoreEngine.Shards;
 using CoreEngine.Simulation.Engines;
 using CoreEngine.Simulation.Scripting;
@@ -180,13 +180,13 @@ internal sealed class EngineServer
 
         Engine engine = await Engine.OpenAsync(options);
         if (options.Peers.Count > 0 || engine.Host.Roster.HasGroups
-            || !await LoneStart.HasClusterAsync(options, engine.Host.Loop.Peers, LoneStart.DefaultWait(options)))
+            || !await LoneStart.HasClusterAsync(
+                options, engine.Host.Roster.Record, engine.Host.Loop.Peers, LoneStart.DefaultWait(options)))
         {
             return engine;
         }
 
         await engine.DisposeAsync();
-        LoneStart.RememberCluster(options);
         return await Engine.OpenAsync(options with { Join = true });
     }
 

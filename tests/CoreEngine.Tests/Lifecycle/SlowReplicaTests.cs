@@ -1,8 +1,8 @@
 using System;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Members.Changes;
 using CoreEngine.Model;
-using CoreEngine.Reconfiguration;
 using CoreEngine.Tests.Support;
 using Xunit;
 

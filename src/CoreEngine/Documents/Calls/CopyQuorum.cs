@@ -4,8 +4,8 @@ using System.Linq;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.Members.Founding;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Membership;
 

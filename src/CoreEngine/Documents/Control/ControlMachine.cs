@@ -4,7 +4,7 @@ using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Wire;
 

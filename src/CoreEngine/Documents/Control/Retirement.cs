@@ -1,12 +1,12 @@
 using System;
-using System.Globalization;
-using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Lifecycle;
-using CoreEngine.Peers;
+using CoreEngine.Members.Founding;
+using CoreEngine.Members.Records;
+using CoreEngine.Members.Standings;
 
 namespace CoreEngine.Documents;
 
@@ -14,47 +14,14 @@ namespace CoreEngine.Documents;
 /// <remarks>Documents need no quorum, and the log of a removed replica seldom has its removal.</remarks>
 internal static class Retirement
 {
-    private const string FileName = "retired.txt";
-    private const int RetryMs = 500;
-
-    /// <summary>The epoch of the control group that last removed this replica, or 0.</summary>
-    internal static ulong EpochOf(EngineOptions options)
-    {
-        string path = Path.Combine(options.Directory, FileName);
-        return options.Memory is not null || !File.Exists(path) ? 0
-            : ulong.TryParse(File.ReadAllText(path), CultureInfo.InvariantCulture, out ulong epoch) ? epoch
-            : throw new EngineOpenException($"{path} is corrupt. This replica was retired; empty its data directory");
-    }
-
     /// <summary>Records each removal, until the group stops.</summary>
-    internal static async Task RecordAsync(Group control, RetirementFence fence, EngineOptions options, ulong recorded)
+    internal static async Task RecordAsync(Group control, RetirementFence fence, ulong recorded)
     {
-        ulong reported = 0;
-        while (options.Memory is null && await control.Runtime.Events
+        while (await control.Runtime.Events
             .WaitAsync(state => state.Values.HasLeft && Epoch() > recorded, default).ConfigureAwait(false) is not null)
         {
-            ulong epoch = Epoch();
-            try
-            {
-                DurableFile.Write(options.Directory, FileName, $"{epoch}");
-                recorded = epoch;
-                fence.Lift();
-            }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-            {
-                // The epoch needs a block of the disk, so this tries again until there is one.
-                if (reported != epoch)
-                {
-                    reported = epoch;
-                    options.Report(LogEvent.CallbackFailed, $"do not restart this retired replica: {error.Message}");
-                }
-
-                await Ambient.Delay(RetryMs).ConfigureAwait(false);
-                if (control.Fault is not null)
-                {
-                    return;
-                }
-            }
+            recorded = Epoch();
+            fence.Lift(new RecordEvent.Retired(recorded));
         }
 
         ulong Epoch() => control.Runtime.View.Read().Status.RemovedAt;

@@ -6,6 +6,7 @@ using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;

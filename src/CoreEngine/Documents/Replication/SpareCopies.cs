@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
+using CoreEngine.Members.Standings;
 
 namespace CoreEngine.Documents;
 

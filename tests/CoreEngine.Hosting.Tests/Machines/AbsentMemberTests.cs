@@ -1,0 +1,147 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Machines;
+
+/// <summary>Goal: a majority forms a new group, but never a second history of an old one.</summary>
+[Trait("Category", "Slow")]
+public sealed partial class AbsentMemberTests
+{
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_majority_forms_new_groups_and_documents_and_the_absent_member_catches_up(bool wasReplaced)
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("old"));
+        await cluster.StartAllAsync();
+        if (wasReplaced)
+        {
+            await ReplaceAsync(cluster, 2);
+        }
+
+        await cluster.StopAsync([3, 2]);
+        await cluster.StartAsync(2);
+        IGroup<Clicks>[] groups = await Task.WhenAll(OpenAsync(cluster, 1), OpenAsync(cluster, 2));
+        Assert.Equal(1, await ClickAsync(groups[0]));
+        Document[] notes = await Task.WhenAll(NotesAsync(1), NotesAsync(2));
+        _ = (await notes[0].Counter("n").AddAsync(5)).EnsureSuccess();
+
+        await cluster.StartAsync(3);
+        IGroup<Clicks> late = await OpenAsync(cluster, 3);
+        Assert.Equal(2, await ClickAsync(late));
+        Document copy = await NotesAsync(3);
+        await Polling.UntilAsync(async () => (await copy.Counter("n").ReadAsync()).Value == 5);
+        await cluster.StopAsync(1);
+        Assert.Equal(3, await ClickAsync(late));
+        Assert.Equal([1, 2, 3], Fleet.VotersOf(late.Group));
+
+        async Task<Document> NotesAsync(int id) => await cluster.Engine(id).Documents.OpenAsync("notes");
+    }
+
+    [SimulatedFact]
+    public async Task A_minority_forms_nothing_and_neither_does_a_new_clusters_majority()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("old"));
+        await cluster.StartAsync([1, 2], [1, 2, 3]);
+        await RequireUnformedAsync(cluster.Tally(1, "old").Group);
+
+        await cluster.StartAllAsync();
+        await cluster.StopAsync([2, 3]);
+        await RequireUnformedAsync((await OpenAsync(cluster, 1)).Group);
+    }
+
+    [SimulatedFact]
+    public async Task New_disks_do_not_form_a_group_again_whose_last_copy_is_down()
+    {
+        string[] release = ["old", "dropped"];
+        await using var cluster = new HostCluster(3, host => Array.ForEach(release, it => host.AddGroup<Tally>(it)));
+        await cluster.StartAllAsync();
+        Assert.Equal(1, await cluster.CountAsync(3, "dropped"));
+        await cluster.StopAsync([1, 2, 3]);
+        release = ["old"];
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        await ReplaceAsync(cluster, 1);
+        await ReplaceAsync(cluster, 2);
+
+        await cluster.StopAsync([1, 2, 3]);
+        release = ["old", "dropped", "new"];
+        await cluster.StartAsync([1, 2], [1, 2, 3]);
+
+        Assert.Equal(1, await cluster.CountAsync(1, "new"));
+        await RequireUnformedAsync(cluster.Tally(1, "dropped").Group);
+    }
+
+    [SimulatedFact]
+    public async Task Members_change_only_once_a_group_can_record_that()
+    {
+        await using var cluster = new HostCluster(4, static _ => { });
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+
+        ReplicaChangeResult[] results =
+            [await cluster.TryChangeAsync(1, [], [3]), await cluster.TryChangeAsync(1, [4], [])];
+
+        Assert.All(results, it => Assert.Matches("^Refused .*no group has formed", $"{it.Outcome} {it.Message}"));
+    }
+
+    [SimulatedFact]
+    public async Task Empty_peers_of_a_restored_replica_are_not_ready()
+    {
+        await using var cluster = new HostCluster(3, static _ => { });
+        await cluster.StartAllAsync();
+        Document[] notes = await Task.WhenAll(
+            Enumerable.Range(1, 3).Select(id => cluster.Engine(id).Documents.OpenAsync("notes").AsTask()));
+        _ = (await notes[0].Counter("n").AddAsync(500)).EnsureSuccess();
+        string file = Path.Combine(cluster.Root, "monday.backup");
+        await using (FileStream stream = File.Create(file))
+        {
+            _ = await cluster.Engine(1).BackupAsync(stream);
+        }
+
+        await cluster.StopAsync([1, 2, 3], losesDisks: true);
+        await cluster.StartWithAsync(1, new() { ["RestoreFrom"] = file });
+        await cluster.StartAsync([2, 3], [1, 2, 3]);
+        await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
+        Assert.Contains("replica 1 holds a backup", (await cluster.CheckAsync(2, "ready")).Description);
+
+        // The remedy.
+        await cluster.StopAsync([2, 3], losesDisks: true);
+        cluster.Settings["RestoreFrom"] = file;
+        await cluster.StartAllAsync();
+        notes = await Task.WhenAll(
+            Enumerable.Range(1, 3).Select(id => cluster.Engine(id).Documents.OpenAsync("notes").AsTask()));
+        Assert.Equal(500, (await notes[2].Counter("n").ReadAsync()).Value);
+    }
+
+    private static async Task ReplaceAsync(HostCluster cluster, int id)
+    {
+        await cluster.StopAsync([id], losesDisks: true);
+        await cluster.StartAsync(id);
+        _ = await cluster.ChangeAsync(3, [id], [(uint)id]);
+    }
+
+    private static async Task<IGroup<Clicks>> OpenAsync(HostCluster cluster, int id) =>
+        (await cluster.Engine(id).OpenGroupAsync("new", new Clicks(), new GroupOptions { Group = 7 })).As<Clicks>();
+
+    private static async Task<int> ClickAsync(IGroup<Clicks> clicks) =>
+        (await HostCluster.CommitAsync(key => clicks.ClickAsync(key))).Reply;
+
+    private static async Task RequireUnformedAsync(Group group)
+    {
+        await Ambient.Delay(30_000);
+        Assert.Equal(0u, group.Members.Epoch);
+    }
+
+    [Replicated]
+    internal sealed partial class Clicks
+    {
+        private readonly Table<Guid, int> _clicks = [];
+
+        [Command]
+        public int Click(CommandContext context) => _clicks[context.NewGuid()] = _clicks.Count + 1;
+    }
+}

@@ -24,6 +24,9 @@ internal static class LevelRule
             level = i == state.Self ? level : int.Min(level, state.Peers[i].Level);
         }
 
+        // A majority may have formed the group, and its other members may not have replied yet.
+        int proven = state.Configuration.Epoch == Configuration.FirstEpoch ? state.ClusterLevel : 0;
+        level = int.Max(level, int.Min(proven, int.Min(state.Options.Level, state.WantedLevel)));
         return int.Max(level, state.Configuration.Level);
     }
 

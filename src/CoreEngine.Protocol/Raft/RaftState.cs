@@ -333,6 +333,9 @@ internal sealed class RaftState
     /// <summary>Another group has formed with this directory, so even a restored group may join late.</summary>
     internal bool IsClusterMember;
 
+    /// <summary>The highest feature level of the cluster's groups, which every initial member supports.</summary>
+    internal int ClusterLevel;
+
     /// <summary>When bootstrap requests are next sent.</summary>
     internal long BootstrapDeadlineNs;
 

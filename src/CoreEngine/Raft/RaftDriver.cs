@@ -15,6 +15,7 @@ using CoreEngine.Recovery;
 using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 using CoreEngine.Threading;
+using CoreEngine.Typed;
 using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Raft;
@@ -197,6 +198,11 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     {
         TakeNodeChanges();
         _ = group.Configuration.Epoch == 0 && FollowRoster(isRequested: false);
+        if (group.Configuration.Epoch == Configuration.FirstEpoch && Roster.Spans(group.Options))
+        {
+            (core as RaftCore)?.State.ClusterLevel = loop.Shard.Roster?.Level ?? 0;
+        }
+
         _memberChanges?.Advance();
         bool any = (Sessions?.Expire() == true) | (Executions?.Step() == true);
         _early?.Release();
@@ -378,7 +384,10 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         Span<ulong> absent = stackalloc ulong[Limits.ReplicasMax];
         absent = absent[..plan.Members.Length];
         absent.Clear();
-        if (loop.Shard.Now >= group.Context.EmptyUntilNs)
+
+        // The members that are down must be known to support the level that the group needs.
+        int level = group.Context.Machine is IReleasedMachine ? FeatureLevels.Secrets : plan.Level;
+        if (loop.Shard.Now >= group.Context.EmptyUntilNs && roster.Level >= level)
         {
             MajorityStart.FindAbsent(loop, roster, group.Id, plan, absent);
         }

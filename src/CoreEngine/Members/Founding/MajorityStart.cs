@@ -17,8 +17,7 @@ internal static class MajorityStart
     /// because it may have another release.</summary>
     internal static void FindAbsent(EngineLoop loop, Roster roster, uint group, Configuration plan, Span<ulong> absent)
     {
-        // A member that is down must be able to read the group's entries when it returns.
-        if (!roster.Record.Current.KnowsIsNew(group) || roster.Level < plan.Level || !IsSettled(loop, roster, plan))
+        if (!roster.Record.Current.KnowsIsNew(group) || !IsSettled(loop, roster, plan))
         {
             return;
         }

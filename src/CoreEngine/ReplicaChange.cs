@@ -26,6 +26,9 @@ public sealed record ReplicaChange(IReadOnlyList<Peer> Add, IReadOnlyList<uint> 
     /// <summary>It was read from disk, and has passed no check since. The cluster may have moved on.</summary>
     internal bool IsResuming { get; init; }
 
+    /// <summary>Its last check has passed, so its coordinator reaches all that it needs.</summary>
+    internal bool IsStepping { get; init; }
+
     /// <summary>Formats the change, such as <c>add 4 at node4:7101, remove 1</c>.</summary>
     public override string ToString() => string.Join(
         ", ",

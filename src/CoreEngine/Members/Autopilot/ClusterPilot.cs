@@ -145,7 +145,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
     private void FollowOwnRequest()
     {
         Group[] groups = SpanningGroups();
-        if (groups.Any(static it => it.HasLeft))
+        if (groups.Any(it => it.HasLeft && !host.Standing.MayHaveLostAddition(it.Runtime)))
         {
             host.Roster.Record.Apply(new RecordEvent.Removed());
         }

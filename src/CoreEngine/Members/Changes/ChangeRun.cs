@@ -49,6 +49,9 @@ internal sealed class ChangeRun(
     /// <inheritdoc cref="ReplicaChange.IsResuming"/>
     internal bool IsResuming { get; private set; } = plan.IsResumed;
 
+    /// <inheritdoc cref="ReplicaChange.IsStepping"/>
+    internal bool IsStepping { get; private set; }
+
     /// <inheritdoc cref="ChangeRequest.WaitsFor"/>
     internal string? WaitsFor { get; set; }
 
@@ -76,11 +79,9 @@ internal sealed class ChangeRun(
     internal async Task<string?> PassAsync(Action<ChangePlan?> store)
     {
         string? left = await CheckAsync(HasBegun).ConfigureAwait(false);
-        if (left is null)
-        {
-            IsResuming = false;
-        }
-        else if (left != Superseded && HasBegun && host.Standing.IsExcluded && !plan.Retires(_self))
+        IsStepping = left is null;
+        IsResuming &= !IsStepping;
+        if (left is not (null or Superseded) && HasBegun && host.Standing.IsExcluded && !plan.Retires(_self))
         {
             // Its view of the members is outdated, so the obstacle's remedy could harm a healthy cluster.
             return host.Standing.Current.Reason ?? left;

@@ -50,7 +50,7 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
     /// <param name="groups">Those of which this directory is a member.</param>
     internal string? FindObstacle(ReplicaChange? own, Group[] groups)
     {
-        if (own is not null && !Overtakes(own) && $"{own}" != $"{_plan.ToChange()}")
+        if (own is not null && !Overtakes(own) && ($"{own}" != $"{_plan.ToChange()}" || IsRedundant(own)))
         {
             // Two changes that wait for each other would quote each other without end.
             bool isCause = own.Status?.Contains(GroupSteps.Busy, StringComparison.Ordinal) == false;
@@ -82,6 +82,11 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
 
         return own.IsResuming == request.IsResuming ? caller < _self : own.IsResuming;
     }
+
+    /// <summary>A new leader leaves an automatic change to its coordinator, for as long as that can carry it out.
+    /// </summary>
+    private bool IsRedundant(ReplicaChange own) =>
+        _plan.IsAutomatic && caller != _self && !request.HasBegun && own.IsStepping;
 
     private string? FindOtherCluster(Group[] groups)
     {

@@ -41,6 +41,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         Status = running.Latest.Text,
         HasBegun = running.Run?.HasBegun == true,
         IsResuming = running.Run?.IsResuming == true,
+        IsStepping = running.Run?.IsStepping == true,
     };
 
     private string FilePath => Path.Combine(host.Options.Directory, FileName);

@@ -204,7 +204,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
 
     private void OnRemoved(GroupRuntime group, ushort flags, ulong epoch)
     {
-        if (epoch <= group.Configuration.Epoch)
+        if (epoch <= group.Configuration.Epoch || standing.MayHaveLostAddition(group))
         {
             return;
         }

@@ -131,8 +131,13 @@ internal sealed class ReplicaStanding(
     {
         GroupRuntime[] formed = [.. groups().Where(static it => it.Configuration.Epoch != 0
             && (Roster.Spans(it.Options) || it.Options.Protocol.HasKeyedMembers))];
-        return formed is not [] && formed.All(static it => it.Context.HasLeft);
+        return formed is not [] && formed.All(it => it.Context.HasLeft && !MayHaveLostAddition(it));
     }
+
+    /// <summary>A leader that fails can leave an addition in the newcomer's log alone. A later configuration then
+    /// omits the newcomer, although nobody has retired it.</summary>
+    internal bool MayHaveLostAddition(GroupRuntime group) => Record.IsCandidate && group.Configuration is var now
+        && now.Find(options.Replica) is { IsVoter: false } && new Group(group).Frontiers.Committed < now.Epoch;
 
     /// <summary>Puts the replica outside, until <see cref="Readmit"/>. Blocks the first time.</summary>
     /// <param name="distrustsLeader">The leader that it hears is outside too.</param>

@@ -1,6 +1,5 @@
 using System.Collections.Generic;
 using System.Numerics;
-using CoreEngine.Members.Standings;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;

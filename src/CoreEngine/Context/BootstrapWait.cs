@@ -1,7 +1,6 @@
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.IO;
-using CoreEngine.Members.Records;
 using CoreEngine.Model;
 
 namespace CoreEngine.Context;

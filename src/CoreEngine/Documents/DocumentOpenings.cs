@@ -5,7 +5,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
-using CoreEngine.Members.Standings;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Membership;

@@ -21,7 +21,6 @@ using CoreEngine.Members.Changes;
 using CoreEngine.Members.Records;
 using CoreEngine.Members.Standings;
 using CoreEngine.Model;
-using CoreEngine.Raft;
 using CoreEngine.Recovery;
 using CoreEngine.Threading;
 
@@ -313,8 +312,8 @@ internal sealed class EngineHost : IEngineHost
             RecordGroups(placement, storages[shard]);
         }
 
-        CredentialStore? credentials = TransportSetup.OpenCredentials(options, storages[0]) is { } opened
-            ? undo.Push(opened)
+        CredentialStore? credentials = options.TransportSecurity is { } security
+            ? undo.Push(TransportSetup.OpenCredentials(options, security, storages[0]))
             : null;
         TransportListener? listener = Ambient.Network is null
             ? undo.Push(new TransportListener(TransportSetup.OptionsOf(options, storages[0], credentials)))

@@ -10,13 +10,9 @@ namespace CoreEngine.Shards;
 /// <summary>Derives a shard's transport settings from the engine's options and its directory.</summary>
 internal static class TransportSetup
 {
-    internal static CredentialStore? OpenCredentials(EngineOptions options, ShardStorage storage)
+    internal static CredentialStore OpenCredentials(
+        EngineOptions options, TransportSecurity security, ShardStorage storage)
     {
-        if (options.TransportSecurity is not { } security)
-        {
-            return null;
-        }
-
         var files = new CredentialFiles(security.CertificateFile, security.KeyFile, security.TrustFile);
         ClusterId cluster = storage.Log.Identity.Cluster;
         return new CredentialStore(files, cluster, options.Replica, security.ReloadEvery, options.Report);

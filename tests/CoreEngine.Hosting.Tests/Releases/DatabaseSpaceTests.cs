@@ -4,7 +4,6 @@ using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Histories;
-using CoreEngine.IO;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Releases;

@@ -2,7 +2,6 @@
 // Method: a replica's volume is full for one command, so it replicates the log and casts no vote.
 using System;
 using System.Threading.Tasks;
-using CoreEngine.IO;
 using CoreEngine.Model;
 using Microsoft.Data.Sqlite;
 using Xunit;

@@ -3,7 +3,6 @@ using System.Linq;
 using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.HotStuff;
-using CoreEngine.Members.Records;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;

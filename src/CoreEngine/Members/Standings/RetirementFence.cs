@@ -1,5 +1,4 @@
 using System.Threading;
-using CoreEngine.IO;
 using CoreEngine.Members.Records;
 
 namespace CoreEngine.Members.Standings;

@@ -29,6 +29,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
 
     /// <summary>The loop of one caller at a replica.</summary>
     private Func<int, CancellationToken, Task> _call = null!;
+    private Group[] _groups = [];
     private long _done;
     private long _doneMax;
     private long _failures;
@@ -76,9 +77,16 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     internal async Task<Group> OpenLeaderAsync(Func<IStateMachine> create)
     {
         await OpenEnginesAsync();
-        Group[] groups = await OpenGroupsAsync(_ => create());
-        return groups[await groups[0].WaitForLeaderAsync(stop) - 1];
+        _groups = await OpenGroupsAsync(_ => create());
+        return _groups[await _groups[0].WaitForLeaderAsync(stop) - 1];
     }
+
+    /// <summary>Takes a snapshot at each replica of that group.</summary>
+    internal Task SnapshotAsync() => Task.WhenAll(_groups.Select(async group =>
+    {
+        SnapshotResult result = await group.SnapshotAsync(stop);
+        _ = result.IsTaken ? 0 : throw new IOException($"No snapshot was taken: {result}");
+    }));
 
     /// <summary>Runs the callers until either limit is reached, and returns the number of successful calls.</summary>
     internal async Task<long> RunAsync(double seconds, long callsMax = long.MaxValue)

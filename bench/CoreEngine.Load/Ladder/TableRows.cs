@@ -97,7 +97,7 @@ internal static class TableRows
         async Task<long> FireAsync(double seconds)
         {
             (long start, long count) = (Stopwatch.GetTimestamp(), 0);
-            for (; Stopwatch.GetElapsedTime(start).TotalSeconds < seconds; count += Small)
+            for (; count == 0 || Stopwatch.GetElapsedTime(start).TotalSeconds < seconds; count += Small)
             {
                 long before = (await reminders.SetAsync(0, Small, rows / Small, TimeSpan.Zero)).Reply;
                 while ((await reminders.FiredAsync()).Value < before + Small)
@@ -109,6 +109,9 @@ internal static class TableRows
             return count;
         }
 
+        // The set-up leaves work behind: the leader's index of all rows, and a snapshot that is almost due.
+        _ = await FireAsync(0);
+        await cluster.SnapshotAsync();
         _ = await FireAsync(run.Get(Warm));
         return (await Throughput.OfAsync(() => FireAsync(run.Seconds))).CpuUs;
     }

@@ -46,7 +46,7 @@ internal sealed class FuzzCluster : IDisposable
         {
             replica.Opening = static (loop, _, _, _) =>
             {
-                loop.Shard.Roster = new Roster(loop.Shard.Options, [], 0, new(loop.Shard.Options, new()))
+                loop.Shard.Roster = new Roster(loop.Shard.Options, [], 0, new(loop.Shard.Options, null))
                 {
                     Fence = static _ => { },
                 };

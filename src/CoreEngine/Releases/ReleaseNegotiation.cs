@@ -1,6 +1,5 @@
 using System;
 using System.Linq;
-using System.Text;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;
@@ -75,14 +74,6 @@ internal sealed class ReleaseNegotiation(
     private bool IsBeginning => _rows is { HasBegun: false, Laggard: 0 };
 
     private bool NeedsSecret => _lacksSecret && acceptsSecret();
-
-    /// <inheritdoc cref="Release.Build"/>
-    internal static ulong BuildOf(IReleasedMachine machine)
-    {
-        Type type = machine.GetType();
-        byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
-        return Release.Tag(Digest.Of(build).First);
-    }
 
     /// <summary>The ledger's announcements or mode have changed.</summary>
     internal void LedgerChanged(ReleaseLedger ledger)
@@ -205,7 +196,7 @@ internal sealed class ReleaseNegotiation(
         }
 
         int version = int.Min(machine.Version, group.Options.MaxApplicationVersion ?? int.MaxValue);
-        Release release = new(group.BootId, version, BuildOf(machine), shape);
+        Release release = new(group.BootId, version, MachineBuild.Of(machine), shape);
         return group.Options.Protocol.HasFeatureLevels || group.EngineOptions.FeatureLevel < FeatureLevels.Secrets
             ? release
             : release.WithSecrets();

@@ -23,7 +23,7 @@ internal sealed class SkippedEntries
     internal SkippedEntries(GroupContext group, IReleasedMachine machine, bool hasDirectory, CommandNotes? notes)
     {
         (_group, _notes) = (group, notes);
-        Marker = new CommandMarker(group, hasDirectory, notes ?? new(), ReleaseNegotiation.BuildOf(machine));
+        Marker = new CommandMarker(group, hasDirectory, notes ?? new(), MachineBuild.Of(machine));
         RanIndex = ulong.Max(group.RanIndex, Marker.AppliedBefore);
         string path = Path.Combine(group.EngineOptions.Directory, FileName);
         _recorded = notes?.Skipped ?? (File.Exists(path) ? File.ReadAllLines(path) : []);

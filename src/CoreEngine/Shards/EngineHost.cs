@@ -51,7 +51,7 @@ internal sealed class EngineHost : IEngineHost
         ShardStorage[] storages,
         EngineShard[] shards,
         ShardPlacement placement,
-        ReplicaRecord record)
+        ReplicaRecord? record)
     {
         Options = options;
         _lock = directoryLock;
@@ -81,7 +81,7 @@ internal sealed class EngineHost : IEngineHost
             shard.Loop.Services.Add(new ExclusionNotices(shard.Loop, Standing));
         }
 
-        Loop.Services.Add(new ControlInvitations(Documents));
+        Loop.Services.Add(new ControlInvitations(Documents, Roster));
         _stopped = EndAsync();
         Loop.Services.Add(new IntentExchange(Loop, options.Layout?.Replicas, Standing));
         Pilot = options.Layout is { } layout ? new ClusterPilot(this, Changes, layout) : null;
@@ -352,8 +352,7 @@ internal sealed class EngineHost : IEngineHost
             shards[shard] = new EngineShard(options, storage, transport);
         }
 
-        return new EngineHost(options, log, null, null, null, storages, shards, placement, ReplicaRecord.Unwritten)
-            .Start(storages, undo);
+        return new EngineHost(options, log, null, null, null, storages, shards, placement, null).Start(storages, undo);
     }
 
     private static void RecordGroups(ShardPlacement placement, ShardStorage storage)

@@ -18,7 +18,8 @@ internal static class TransportSetup
         return new CredentialStore(files, cluster, options.Replica, security.ReloadEvery, options.Report);
     }
 
-    internal static TransportOptions OptionsOf(EngineOptions options, ShardStorage storage, CredentialStore? credentials)
+    internal static TransportOptions OptionsOf(
+        EngineOptions options, ShardStorage storage, CredentialStore? credentials)
     {
         return new TransportOptions
         {

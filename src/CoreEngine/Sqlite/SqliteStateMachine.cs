@@ -129,6 +129,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
             }
             catch (Exception error) when (MayRepeat(batch) && FullVolume.MayCure(error, isBulk: batch.Rise is not null))
             {
+                // The application may have wrapped the driver's error in its own.
                 await FullVolume.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
         }
@@ -158,8 +159,8 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         using CommandRunner.EngineScope scope = Runner.Enter();
         try
         {
-            await SqliteSnapshot.RestoreAsync(Connection, reader, VerifyRestored, cancellationToken)
-                .ConfigureAwait(false);
+            void Verify() => SchemaCheck.VerifyRestored(Record, Connection, ApplicationVersion);
+            await SqliteSnapshot.RestoreAsync(Connection, reader, Verify, cancellationToken).ConfigureAwait(false);
         }
         catch (DbException error) when (FullVolume.MayCure(error, isBulk: true))
         {
@@ -215,7 +216,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         try
         {
             using DbConnection connection = SqlConnections.Open(_connect, _runner?.Connection);
-            _ = VerifySchema(connection);
+            _ = SchemaCheck.Verify(Record, connection, ApplicationVersion);
         }
         catch (DbException)
         {
@@ -252,7 +253,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
 
         // A power loss may undo the latest transactions, which the engine then applies again from its log.
         _ = Connection.Execute("PRAGMA synchronous = NORMAL");
-        if (!isNew && VerifySchema(Connection))
+        if (!isNew && SchemaCheck.Verify(Record, Connection, ApplicationVersion))
         {
             SqliteFile.Clear(Runner);
             isNew = true;
@@ -297,41 +298,8 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         _runner = null;
     }
 
-    /// <summary>Throws if this release would not have made the file, unless nothing in the file is needed.</summary>
-    /// <returns>Whether the file must be created again. One whose restore is unfinished is restored again.</returns>
-    private bool VerifySchema(DbConnection connection)
-    {
-        if (Record.FindDifference(connection, ApplicationVersion) is not { } difference
-            || ProgressRecord.Decode(connection.NewestRecord()) is { IsRestoring: true })
-        {
-            SchemaRandomness.ThrowIfRefused(connection);
-            return false;
-        }
-
-        if (connection.Column<long>("SELECT 1 FROM coreengine_progress WHERE idx = $1", Unused) is [])
-        {
-            throw new InvalidOperationException(
-                $"{difference}. Only if the other replicas serve with this release and a faulty one wrote "
-                + $"{connection.DataSource}, stop the replica and run 'coreengine repair discard-database'. Then "
-                + "start it once with the group's Rebuild option, because its snapshot has the same schema");
-        }
-
-        return true;
-    }
-
     /// <summary>What a command of 0.2.0 leaves on the connection outlasts a rollback.</summary>
     private bool MayRepeat(PersistentBatch batch) => Rules.IsStrict || batch is { Commands.Count: 0, Rise: null };
-
-    private void VerifyRestored()
-    {
-        string? problem = Connection.HasTable("coreengine_state")
-            ? Record.FindDifference(Connection, ApplicationVersion)
-            : "The snapshot is not of a replicated database. Restore a backup, or rebuild this replica from a peer";
-        if (problem is not null)
-        {
-            throw new InvalidOperationException(problem);
-        }
-    }
 
     private int Run(string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row)
     {

@@ -2,7 +2,6 @@ using System;
 using CoreEngine.Apply;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
-using CoreEngine.Releases;
 using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Typed;
@@ -97,7 +96,7 @@ internal sealed class RecentOutcomes(IReleasedMachine machine, CommandOutcome[]?
         statements == default || reply == Fingerprint.Rejection
             ? reply
             : Fingerprint.Of(
-                JsonTree.Mix(_build ??= ReleaseNegotiation.BuildOf(machine), reply.Format ^ statements.Format),
+                JsonTree.Mix(_build ??= MachineBuild.Of(machine), reply.Format ^ statements.Format),
                 reply.Hash ^ statements.Hash);
 
     private Fingerprint HashState(long nowMs)

@@ -57,7 +57,8 @@ internal sealed class DocumentCopies(DocumentReplication document)
 
     /// <summary>Any thread: begins or continues the comparison of a change of machines, which outlasts its requests.
     /// </summary>
-    /// <param name="fence">The result of <see cref="Members.Standings.RetirementFence.Raise"/>, or null for a newcomer.</param>
+    /// <param name="fence">The result of <see cref="Members.Standings.RetirementFence.Raise"/>, or null for a
+    /// newcomer.</param>
     /// <returns>Null if the document is busy, or has stopped.</returns>
     internal Task<Copies?> ContinueAsync(int? fence, CancellationToken timeout) => LookAsync(
         () =>

@@ -12,17 +12,18 @@ internal sealed class RecordKeeper
 {
     private readonly Lock _gate = new();
     private readonly EngineOptions _options;
+    private readonly bool _hasFile;
     private volatile ReplicaRecord _current;
 
     /// <summary>What the file holds; null if it is missing, or a write has failed.</summary>
     private volatile ReplicaRecord? _stored;
     private bool _isFailing;
 
-    /// <param name="found">What the directory holds.</param>
-    internal RecordKeeper(EngineOptions options, ReplicaRecord found)
+    /// <param name="found">What the directory holds; null for an engine in memory.</param>
+    internal RecordKeeper(EngineOptions options, ReplicaRecord? found)
     {
-        (_options, _current) = (options, found);
-        _stored = options.HasDirectory && RecordFile.IsWritten(options.Directory) ? found : null;
+        (_options, _hasFile, _current) = (options, found is not null, found ?? ReplicaRecord.Unwritten);
+        _stored = _hasFile && RecordFile.IsWritten(options.Directory) ? found : null;
     }
 
     internal ReplicaRecord Current => _current;
@@ -66,7 +67,7 @@ internal sealed class RecordKeeper
     /// <summary>Stores what is not stored yet, until the engine has stopped.</summary>
     internal async Task KeepAsync(Housekeeping housekeeping)
     {
-        for (bool isRunning = _options.HasDirectory; isRunning;)
+        for (bool isRunning = _hasFile; isRunning;)
         {
             isRunning = await housekeeping.UntilAsync(() => _stored != _current, CancellationToken.None)
                 .ConfigureAwait(false);
@@ -99,7 +100,7 @@ internal sealed class RecordKeeper
 
     private void Store(ReplicaRecord record)
     {
-        if (_options.HasDirectory && record != _stored)
+        if (_hasFile && record != _stored)
         {
             _stored = null;
             RecordFile.Write(_options.Directory, record);

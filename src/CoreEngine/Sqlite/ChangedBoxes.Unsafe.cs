@@ -87,6 +87,8 @@ internal sealed class ChangedBoxes
     {
         long whole => unchecked((ulong)whole),
         double real => BitConverter.DoubleToUInt64Bits(real),
+
+        // The span of bytes has exactly the length of the characters.
         string text => Mix(1, Crc32C.Compute(MemoryMarshal.AsBytes(text.AsSpan()), (uint)text.Length)),
         byte[] blob => Mix(2, Crc32C.Compute(blob, (uint)blob.Length)),
         _ => Mix(3, 0),

@@ -1,4 +1,4 @@
-namespace CoreEngine.Context;
+namespace CoreEngine;
 
 /// <summary>What a protocol declares about itself, so that no other folder asks which one a group has.</summary>
 internal sealed class ProtocolTraits

@@ -73,7 +73,12 @@ public class LateVoteTests
         await service.StopAsync(2);
         Assert.Equal("11", (await service.SendAsync(1, new Deposit(1))).Reply);
 
-        _onDraw = _ => service.Partition(1);
+        _onDraw = _ =>
+        {
+            // The witness runs the command later, and must not cut the replica off again.
+            _onDraw = static _ => { };
+            service.Partition(1);
+        };
         Task<CommandResult<string>> sending = service.SendAsync(1, new Deposit(Lottery));
         await UntilAsync(() => _draws[1] > 0);
         var read = await service[1].QueryAsync(static (IAccount it, int _) => it.Balance, 0, Read.Local);

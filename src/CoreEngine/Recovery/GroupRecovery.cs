@@ -52,7 +52,9 @@ internal sealed class GroupRecovery(
     internal IEnumerable<uint> Groups => _groups.Keys;
 
     /// <summary>The voters of the groups that are not open, with repeats.</summary>
-    internal IEnumerable<uint> StoredVoters => _groups.Values
+    /// <param name="withLone">Whether to count those with one initial member, as each document has.</param>
+    internal IEnumerable<uint> StoredVoters(bool withLone) => _groups.Values
+        .Where(group => withLone || group.Descriptor is not { Members.Length: 1 })
         .Select(static group => group.Suffix.Configurations.Latest is { Epoch: not 0 } latest ? latest : group.First)
         .SelectMany(static members => members?.Members.ToArray() ?? [])
         .Where(static row => row.IsVoter).Select(static row => row.Replica);
@@ -95,7 +97,7 @@ internal sealed class GroupRecovery(
         }
 
         Join(_groups, snapshots, index);
-        Peers.HasFormed = Corruptions.Count > 0 || StoredVoters.Distinct().Count() > 1;
+        Peers.HasFormed = Corruptions.Count > 0 || StoredVoters(withLone: true).Distinct().Count() > 1;
     }
 
     /// <summary>An empty recovery with the same settings, for replaying closed groups.</summary>

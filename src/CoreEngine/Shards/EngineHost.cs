@@ -18,6 +18,7 @@ using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Members.Autopilot;
 using CoreEngine.Members.Changes;
+using CoreEngine.Members.Founding;
 using CoreEngine.Members.Records;
 using CoreEngine.Members.Standings;
 using CoreEngine.Model;
@@ -63,7 +64,10 @@ internal sealed class EngineHost : IEngineHost
         _seed = options.Seed != 0 ? options.Seed : Ambient.NextRandom();
         _log = log;
         Changes = new ReplicaChanges(this, Documents);
-        uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
+
+        // A restored replica can open its documents before the cluster has formed.
+        bool awaitsControl = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnformed: true, IsUnused: false };
+        uint[] stored = [.. storages.SelectMany(it => it.Recovery.StoredVoters(withLone: !awaitsControl)).Distinct()];
         Roster = new(options, stored, Incarnation, new(options, record))
         {
             Fence = id => Standing!.StopSecondCluster(id),
@@ -365,13 +369,14 @@ internal sealed class EngineHost : IEngineHost
 
     private EngineHost Start(ShardStorage[] storages, UndoStack undo)
     {
-        Array.ForEach(storages, RecordProtocol);
+        Array.ForEach(storages, RecordStored);
 
         // A release that added the first document may have been rolled back before the control group formed.
         bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
         Housekeeping.Start();
         _upkeep = Task.WhenAll(
             Pilot?.RunAsync(_shards[0].Stopped, Housekeeping) ?? Task.CompletedTask,
+            GroupCensus.RunAsync(Loop, Roster, _shards[0].Rpc!, Housekeeping),
             Roster.Record.KeepAsync(Housekeeping));
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
@@ -390,10 +395,15 @@ internal sealed class EngineHost : IEngineHost
     Dictionary<uint, string> IEngineHost.ListDeclared() => Histories.Declared().Where(static it => it.Id is not null)
         .DistinctBy(static it => it.Id).ToDictionary(static it => it.Id!.Value, static it => it.Declaration!);
 
-    private void RecordProtocol(ShardStorage storage)
+    private void RecordStored(ShardStorage storage)
     {
         foreach (uint group in storage.Recovery.Groups)
         {
+            if (storage.Recovery.Peek(group) is { IsUnused: false })
+            {
+                Roster.RecordStored(group);
+            }
+
             if (storage.Recovery.Peek(group)?.Descriptor is { } descriptor)
             {
                 RequireProtocol(descriptor.Protocol, descriptor.Name);

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading.Tasks;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
+using static System.IO.SearchOption;
 
 namespace CoreEngine.Hosting.Tests.Machines;
 
@@ -11,6 +12,9 @@ namespace CoreEngine.Hosting.Tests.Machines;
 [Trait("Category", "Slow")]
 public sealed partial class AbsentMemberTests
 {
+    /// <summary>Long enough for the members to list their groups.</summary>
+    private const int CensusMs = 2000;
+
     [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
@@ -23,6 +27,7 @@ public sealed partial class AbsentMemberTests
             await ReplaceAsync(cluster, 2);
         }
 
+        await Ambient.Delay(CensusMs);
         await cluster.StopAsync([3, 2]);
         await cluster.StartAsync(2);
         IGroup<Clicks>[] groups = await Task.WhenAll(OpenAsync(cluster, 1), OpenAsync(cluster, 2));
@@ -50,12 +55,16 @@ public sealed partial class AbsentMemberTests
         await RequireUnformedAsync(cluster.Tally(1, "old").Group);
 
         await cluster.StartAllAsync();
+        await Ambient.Delay(CensusMs);
         await cluster.StopAsync([2, 3]);
         await RequireUnformedAsync((await OpenAsync(cluster, 1)).Group);
     }
 
-    [SimulatedFact]
-    public async Task New_disks_do_not_form_a_group_again_whose_last_copy_is_down()
+    /// <param name="hasRecords">False for directories of 0.6.0, which had no census.</param>
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task New_disks_do_not_form_a_group_again_whose_last_copy_is_down(bool hasRecords)
     {
         string[] release = ["old", "dropped"];
         await using var cluster = new HostCluster(3, host => Array.ForEach(release, it => host.AddGroup<Tally>(it)));
@@ -67,12 +76,49 @@ public sealed partial class AbsentMemberTests
         await ReplaceAsync(cluster, 1);
         await ReplaceAsync(cluster, 2);
 
+        await Ambient.Delay(CensusMs);
         await cluster.StopAsync([1, 2, 3]);
+        Array.ForEach(hasRecords ? [] : Directory.GetFiles(cluster.Root, "membership", AllDirectories), File.Delete);
         release = ["old", "dropped", "new"];
         await cluster.StartAsync([1, 2], [1, 2, 3]);
 
-        Assert.Equal(1, await cluster.CountAsync(1, "new"));
         await RequireUnformedAsync(cluster.Tally(1, "dropped").Group);
+        Assert.Equal(hasRecords, cluster.Tally(1, "new").Group.Members.Epoch != 0);
+    }
+
+    [SimulatedFact]
+    public async Task A_majority_does_not_form_a_group_that_the_absent_member_has_alone()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("old"));
+        await cluster.StartAllAsync();
+        await Ambient.Delay(CensusMs);
+        var alone = new GroupOptions { Group = 7, InitialMembers = [3] };
+        var lone = await cluster.Engine(3).OpenGroupAsync("new", new Clicks(), alone);
+        Assert.Equal(1, await ClickAsync(lone.As<Clicks>()));
+        await Ambient.Delay(CensusMs);
+        await cluster.StopAsync(3);
+
+        IGroup<Clicks>[] groups = await Task.WhenAll(OpenAsync(cluster, 1), OpenAsync(cluster, 2));
+        await RequireUnformedAsync(groups[0].Group);
+    }
+
+    [SimulatedFact]
+    public async Task A_member_that_missed_the_first_document_gets_it_unasked_and_can_heal_a_lost_disk()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("old"));
+        await cluster.StartAllAsync();
+        await Ambient.Delay(CensusMs);
+        await cluster.StopAsync(3);
+        Document notes = await cluster.Engine(1).Documents.OpenAsync("notes");
+        _ = (await notes.Counter("n").AddAsync(5)).EnsureSuccess();
+
+        await cluster.StartAsync(3);
+        await cluster.UntilAsync(3, "ready", HealthStatus.Healthy);
+        await ReplaceAsync(cluster, 1);
+        await ReplaceAsync(cluster, 2);
+
+        notes = await cluster.Engine(2).Documents.OpenAsync("notes");
+        Assert.Equal(5, (await notes.Counter("n").ReadAsync()).Value);
     }
 
     [SimulatedFact]
@@ -88,8 +134,10 @@ public sealed partial class AbsentMemberTests
         Assert.All(results, it => Assert.Matches("^Refused .*no group has formed", $"{it.Outcome} {it.Message}"));
     }
 
-    [SimulatedFact]
-    public async Task Empty_peers_of_a_restored_replica_are_not_ready()
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Empty_peers_of_a_restored_replica_are_not_ready(bool hasRestarted)
     {
         await using var cluster = new HostCluster(3, static _ => { });
         await cluster.StartAllAsync();
@@ -104,6 +152,14 @@ public sealed partial class AbsentMemberTests
 
         await cluster.StopAsync([1, 2, 3], losesDisks: true);
         await cluster.StartWithAsync(1, new() { ["RestoreFrom"] = file });
+        if (hasRestarted)
+        {
+            // It has opened its documents by then, and those form alone.
+            await Ambient.Delay(10_000);
+            await cluster.StopAsync(1);
+            await cluster.StartWithAsync(1, new() { ["RestoreFrom"] = file });
+        }
+
         await cluster.StartAsync([2, 3], [1, 2, 3]);
         await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
         Assert.Contains("replica 1 holds a backup", (await cluster.CheckAsync(2, "ready")).Description);

@@ -1,4 +1,3 @@
-using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -44,17 +43,24 @@ public sealed class FirstDocumentTests
     }
 
     [SimulatedFact]
-    public async Task A_replica_that_was_down_completes_the_control_group_when_it_returns()
+    public async Task A_majority_forms_the_control_group_and_the_last_replica_enters_it_when_it_returns()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
         _ = await cluster.LeaderAsync();
+
+        // The members tell each other which groups they store.
+        await Ambient.Delay(2000);
+        await cluster.StopAsync(2);
         await cluster.StopAsync(3);
         EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
             () => cluster.Engine(1).Documents.OpenAsync("cart").AsTask());
-        Assert.Contains("Unreachable: replica 3", error.Message, StringComparison.Ordinal);
+        Assert.Matches("Unreachable: replica.*3", error.Message);
+
+        await cluster.StartAsync(2);
+        Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
+        Assert.Equal(2, (await cart.Set("items").AddAsync("tea")).Copies);
 
         await cluster.StartAsync(3);
-        Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
         Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
     }
 

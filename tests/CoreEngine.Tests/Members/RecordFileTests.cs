@@ -23,7 +23,7 @@ public sealed class RecordFileTests : IDisposable
         RecordFile.Write(_directory, new());
         RecordFile.Write(_directory, record);
         Tear(torn);
-        Assert.Equal(record, RecordFile.Read(_directory));
+        Assert.Equivalent(record, RecordFile.Read(_directory), strict: true);
 
         RecordFile.Write(_directory, record with { RetiredAt = 8 });
         Tear(1 - torn);

@@ -18,7 +18,9 @@ public sealed class ReplicaRecordTests
         .. Both.Select(it => new RecordEvent.Listed(it)),
         .. Both.Select(it => new RecordEvent.AdditionBegan(it)),
         .. Both.Select(it => new RecordEvent.Handover(it)),
-        .. new uint[]?[] { null, [], [1], [2] }.Select(it => new RecordEvent.GroupsCounted(it)),
+        .. new uint[][] { [], [1], [2] }.Select(it => new RecordEvent.HeardGroups(it)),
+        new RecordEvent.Counted(5),
+        new RecordEvent.Counted(6),
         .. new[] { null, "first", "second" }.SelectMany(
             it => new RecordEvent[] { new RecordEvent.Excluded(it), new RecordEvent.LedSecondCluster(it) }),
         new RecordEvent.HeardCluster(),
@@ -82,17 +84,15 @@ public sealed class ReplicaRecordTests
     });
 
     [Fact]
-    public void Only_a_founder_or_a_replica_that_was_told_all_groups_takes_one_for_new() => Assert.All(Steps, it =>
-    {
-        bool hasLearned = it is { Before.KnownGroups: null, After.KnownGroups: not null };
-        Assert.True(!hasLearned || it.Event is RecordEvent.GroupsCounted
-            || it is { Event: RecordEvent.Listed { IsFounder: true }, Before.HasHeardCluster: false });
-        Assert.False(it.After.KnowsIsNew(1) && (it.After.IsCandidate || it.After.Exit != ExitPhase.None));
-
-        // A directory that is empty or restored belongs to no cluster yet, so no change has told it of a group.
-        Assert.False(it.After.KnowsIsNew(1) && it.Before.KnownGroups?.Contains(1u) == true
-            && it.Before.Entry is not (EntryPhase.Forming or EntryPhase.Restored));
-    });
+    public void A_group_is_new_only_for_the_members_that_were_counted_and_only_if_none_had_it() =>
+        Assert.All(Steps, it =>
+        {
+            Assert.True(it.After.CountedFor == it.Before.CountedFor || it.Event is RecordEvent.Counted);
+            Assert.Empty(it.Before.KnownGroups.Except(it.After.KnownGroups));
+            Assert.False(it.After.KnowsIsNew(1, 0));
+            Assert.False(it.After.KnowsIsNew(1, 5) && (it.After.CountedFor != 5 || it.After.IsCandidate
+                || it.After.Exit != ExitPhase.None || it.Event is RecordEvent.HeardGroups { Groups: [1] }));
+        });
 
     [Fact]
     public void The_remedies_make_a_member_of_any_record() => Assert.All(Steps, it =>
@@ -100,9 +100,9 @@ public sealed class ReplicaRecordTests
         RecordEvent[] remedies =
         [
             new RecordEvent.Kept(), new RecordEvent.Readmitted(), new RecordEvent.Handover(IsRunning: false),
-            new RecordEvent.GroupsCounted([]), new RecordEvent.AdditionEnded(),
+            new RecordEvent.Counted(5), new RecordEvent.AdditionEnded(),
         ];
-        Assert.True(remedies.Aggregate(it.After, (record, remedy) => record.Next(remedy)).KnowsIsNew(3));
+        Assert.True(remedies.Aggregate(it.After, (record, remedy) => record.Next(remedy)).KnowsIsNew(3, 5));
     });
 
     private static (ReplicaRecord, RecordEvent, ReplicaRecord)[] Explore()
@@ -112,7 +112,7 @@ public sealed class ReplicaRecordTests
         Queue<ReplicaRecord> pending = new(Events.OfType<RecordEvent.Started>().Select(ReplicaRecord.Unwritten.Next));
         while (pending.TryDequeue(out ReplicaRecord? record))
         {
-            bool isNew = seen.Add($"{record} {string.Join(',', record.KnownGroups ?? [])}");
+            bool isNew = seen.Add($"{record} {string.Join(',', record.KnownGroups)}");
             foreach (RecordEvent next in isNew ? Events : [])
             {
                 steps.Add((record, next, record.Next(next)));

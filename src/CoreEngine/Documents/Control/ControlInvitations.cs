@@ -1,6 +1,7 @@
 using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
+using CoreEngine.Members.Records;
 using CoreEngine.Protocol;
 using CoreEngine.Raft;
 
@@ -10,7 +11,7 @@ namespace CoreEngine.Documents;
 /// call at only one replica.</summary>
 /// <remarks>Runs in the control group's shard. A numbered document invites nobody: it is stored only where it is
 /// opened, so a release that adds the first one must be on every replica before it takes a change.</remarks>
-internal sealed class ControlInvitations(DocumentOpenings documents) : IShardService
+internal sealed class ControlInvitations(DocumentOpenings documents, Roster roster) : IShardService
 {
     private const ushort InvitesFlag = 1;
 
@@ -35,8 +36,9 @@ internal sealed class ControlInvitations(DocumentOpenings documents) : IShardSer
     {
         MessageType.FoundRequest => (header.Flags & InvitesFlag) != 0,
 
-        // The others completed the bootstrap while this replica restarted.
-        MessageType.AppendEntries or MessageType.PreVoteRequest => documents.IsStored(ControlGroup.Id),
+        // The others completed the bootstrap while this replica restarted, or was down.
+        MessageType.AppendEntries or MessageType.PreVoteRequest =>
+            documents.IsStored(ControlGroup.Id) || roster.Record.Current.Entry == EntryPhase.Member,
         _ => false,
     };
 }

@@ -99,9 +99,6 @@ internal sealed record ChangeRequest(
     /// <summary>The documents that the newcomer has received, so that those opened for it can close.</summary>
     public uint[]? Healed { get; init; }
 
-    /// <inheritdoc cref="GroupCensus.Groups"/>
-    public uint[]? Census { get; init; }
-
     /// <summary>The coordinator's groups have had no forced recovery.</summary>
     public bool WasNeverForced { get; init; }
 
@@ -150,9 +147,6 @@ internal sealed record ChangeReply(
 
     /// <summary>Check: see <see cref="ClosedState"/>.</summary>
     public GroupJoin[]? ClosedCopies { get; init; }
-
-    /// <summary>Check: see <see cref="GroupCensus"/>.</summary>
-    public StoredGroups? Stored { get; init; }
 
     /// <summary>Survey before a forced recovery: each group of which it is a member.</summary>
     public RecoveryView[]? Recoveries { get; init; }

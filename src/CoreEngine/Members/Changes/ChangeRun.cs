@@ -29,7 +29,6 @@ internal sealed class ChangeRun(
 
     private readonly uint _self = host.Options.Replica;
     private readonly long _startedNs = host.Loop.Shard.FreshNow();
-    private readonly GroupCensus _census = new();
     private uint[] _members = [];
     private uint[] _running = [];
     private uint[] _slow = [];
@@ -141,6 +140,11 @@ internal sealed class ChangeRun(
     /// </summary>
     private async Task<string?> CheckAsync(bool hasBegun)
     {
+        if (!hasBegun && CoordinatorCheck.FindUnformed(host, plan) is { } unformed)
+        {
+            return unformed;
+        }
+
         for (int i = 0; i < plan.Add.Length; i++)
         {
             if (await CheckNewcomerAsync(i, hasBegun).ConfigureAwait(false) is { } unreachable)
@@ -163,14 +167,12 @@ internal sealed class ChangeRun(
         }
 
         ChangeReply[] replies = await RequestAsync(ChangeStage.Check).ConfigureAwait(false);
-        _census.Add(plan, _members, replies);
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
         _unhealed = FindUnhealed(replies);
         string? obstacle = ObstacleIn(replies)
             ?? await FindUnopenedAsync([.. replies.SelectMany(static reply => reply.Joins)]).ConfigureAwait(false);
-        return obstacle ?? FindClosed(replies) ?? (hasBegun ? null : CoordinatorCheck.FindUnformed(host, Target))
-            ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
+        return obstacle ?? FindClosed(replies) ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
@@ -473,7 +475,6 @@ internal sealed class ChangeRun(
             Holders = stage != ChangeStage.Add ? null
                 : members.SelectMany(static it => it.Served ?? []).CountBy(id => id).ToDictionary(),
             Slow = _slow,
-            Census = stage > ChangeStage.Check ? _census.Groups : null,
             WasNeverForced = !host.Roster.WasForced,
             HasBegun = HasBegun,
             IsResuming = IsResuming,

@@ -24,11 +24,15 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
     }
 
     /// <summary>Only groups record the members. Until one has formed, they come from the settings.</summary>
-    internal static string? FindUnformed(IEngineHost host, uint[] target) =>
-        host.Standing.HasFormed || target.SequenceEqual(host.Roster.Configured) ? null
+    internal static string? FindUnformed(IEngineHost host, ChangePlan plan)
+    {
+        uint[] listed = host.Roster.Configured;
+        bool isSame = !listed.Any(plan.Retires) && plan.Add.All(it => listed.Contains(it.Replica));
+        return host.Standing.HasFormed || isSame ? null
             : $"no group has formed on replica {host.Options.Replica}, so nothing would record the change. If the "
                 + "cluster has data, make the call on a replica that holds it. Otherwise change Replicas or Peers on "
                 + "every machine";
+    }
 
     /// <summary>Whether the caller takes this directory back, which ends the change that it began before it left.
     /// </summary>

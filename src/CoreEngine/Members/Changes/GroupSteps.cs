@@ -135,15 +135,12 @@ internal sealed class GroupSteps(
 
     private void RecordStep()
     {
-        RecordKeeper record = host.Roster.Record;
         if (_plan.Add.Any(it => it.Replica == _self && it.Incarnation == host.Incarnation))
         {
-            record.Apply(request.Stage == ChangeStage.Remove
+            host.Roster.Record.Apply(request.Stage == ChangeStage.Remove
                 ? new RecordEvent.AdditionEnded()
                 : new RecordEvent.AdditionBegan(IsReturning: host.Roster.IsJoining));
         }
-
-        record.Apply(new RecordEvent.GroupsCounted(request.Census));
     }
 
     private async Task<string[]> FindLacksAsync()
@@ -197,7 +194,6 @@ internal sealed class GroupSteps(
             Closed: _plan.Retires(_self) ? [.. closed.Select(it => new GroupJoin(_self, it.Id, it.Label))] : [])
         {
             ClosedCopies = ClosedState.FindUnhealed(host, documents, request, closed),
-            Stored = StoredGroups.Of(host, from it in unopened where documents.NameOf(it.Id) is null select it.Id),
         };
     }
 

@@ -8,8 +8,8 @@ namespace CoreEngine.Members.Founding;
 /// <summary>Decides when a new group of a running cluster may form without the members that are down.</summary>
 /// <remarks>
 /// The other groups already name each member's directory. So the only risk is that the group has formed before, on
-/// replicas that are down. It then formed on a majority, and any other majority has one of those, unless the machines
-/// have changed since. A change therefore tells its replicas which groups exist (<see cref="ReplicaRecord"/>).
+/// replicas that are down. These directories have all listed their groups (<see cref="GroupCensus"/>). One that has
+/// formed since then is stored on a majority of them, so any other majority has a copy.
 /// </remarks>
 internal static class MajorityStart
 {
@@ -17,7 +17,7 @@ internal static class MajorityStart
     /// because it may have another release.</summary>
     internal static void FindAbsent(EngineLoop loop, Roster roster, uint group, Configuration plan, Span<ulong> absent)
     {
-        if (!roster.Record.Current.KnowsIsNew(group) || !IsSettled(loop, roster, plan))
+        if (!roster.Record.Current.KnowsIsNew(group, roster.Digest) || !IsSettled(loop, roster, plan))
         {
             return;
         }

@@ -24,8 +24,8 @@ internal static class MarkerFiles
         string? text = File.ReadAllText(path) is { Length: > 0 } written ? written : null;
         return Path.GetFileNameWithoutExtension(path) switch
         {
-            "joins" => record with { Entry = EntryPhase.Waiting, KnownGroups = null },
-            "incomplete" => record with { Entry = EntryPhase.Joining, KnownGroups = null },
+            "joins" => record with { Entry = EntryPhase.Waiting, WasWhole = false },
+            "incomplete" => record with { Entry = EntryPhase.Joining, WasWhole = false },
             "outside" => record.Next(new RecordEvent.Excluded(text)),
             "second-cluster" => record.Next(new RecordEvent.LedSecondCluster(text)),
             "retiring" => record.Next(new RecordEvent.Handover(IsRunning: true)),

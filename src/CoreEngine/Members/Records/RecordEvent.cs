@@ -23,9 +23,12 @@ internal abstract record RecordEvent
     /// <summary>A group has removed it, so it no longer asks to be added.</summary>
     internal sealed record Removed : RecordEvent;
 
-    /// <summary>A change of machines has listed the cluster's groups.</summary>
-    /// <param name="Groups">Null if too few members took part to know them all.</param>
-    internal sealed record GroupsCounted(uint[]? Groups) : RecordEvent;
+    /// <summary>Another member stores these groups.</summary>
+    internal sealed record HeardGroups(uint[] Groups) : RecordEvent;
+
+    /// <summary>Each other member has listed its groups, and had the same members then.</summary>
+    /// <param name="Members">Their <see cref="Roster.Digest"/>.</param>
+    internal sealed record Counted(ulong Members) : RecordEvent;
 
     internal sealed record Excluded(string? Reason) : RecordEvent;
 

@@ -29,8 +29,9 @@ internal static class RecordFile
         ReplicaRecord record = !File.Exists(path) ? ReplicaRecord.Unwritten
             : HalvesOf(File.ReadAllBytes(path)).Select(Parse).FirstOrDefault(static it => it is not null)
                 ?? throw new EngineOpenException(
-                    $"{path} is corrupt, so this replica cannot tell whether it is a member. Empty its data directory, "
-                    + "and the cluster replaces it. If it is the only replica, delete that file instead");
+                    $"{path} is corrupt, so this replica cannot tell whether it is a member. Unless it was retired, "
+                    + "replaced or still being added, delete that file, which holds no data. Otherwise empty the "
+                    + "data directory");
         return MarkerFiles.Import(directory, record);
     }
 

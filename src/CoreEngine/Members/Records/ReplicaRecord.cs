@@ -45,7 +45,7 @@ internal enum ExitPhase
 internal sealed record ReplicaRecord
 {
     /// <summary>Stands for a directory that has no record. Its first start shows whether it is empty instead.</summary>
-    internal static ReplicaRecord Unwritten { get; } = new() { Entry = EntryPhase.Member, KnownGroups = [] };
+    internal static ReplicaRecord Unwritten { get; } = new() { Entry = EntryPhase.Member, WasWhole = true };
 
     public EntryPhase Entry { get; init; }
 
@@ -60,8 +60,14 @@ internal sealed record ReplicaRecord
     /// <summary>The epoch at which the documents' control group last removed this replica, or 0.</summary>
     public ulong RetiredAt { get; init; }
 
-    /// <summary>The groups that existed at the last change of machines, in order; null if they are unknown.</summary>
-    public uint[]? KnownGroups { get; init; }
+    /// <summary>It is an initial member, or its addition has ended.</summary>
+    public bool WasWhole { get; init; }
+
+    /// <summary>The groups that other members have said they store, in order.</summary>
+    public uint[] KnownGroups { get; init; } = [];
+
+    /// <summary>The <see cref="Roster.Digest"/> of the members that have all said so, or 0.</summary>
+    public ulong CountedFor { get; init; }
 
     /// <summary>It wants to be a member, and is none yet.</summary>
     internal bool IsCandidate => Entry is EntryPhase.Forming or EntryPhase.Waiting or EntryPhase.Joining;
@@ -69,10 +75,11 @@ internal sealed record ReplicaRecord
     /// <summary>It has heard of a cluster that formed without it.</summary>
     internal bool HasHeardCluster => Entry is EntryPhase.LeftOut or EntryPhase.Waiting or EntryPhase.Joining;
 
-    /// <summary>Whether a group that has not formed here cannot have formed before the last change of machines.
+    /// <summary>Whether every member has listed its groups since they became these members, and none had this one.
     /// </summary>
-    internal bool KnowsIsNew(uint group) => this is { Entry: EntryPhase.Member or EntryPhase.Added }
-        and { Exit: ExitPhase.None, IsHandingOver: false, KnownGroups: { } known } && !known.Contains(group);
+    internal bool KnowsIsNew(uint group, ulong members) => this is { Entry: EntryPhase.Member or EntryPhase.Added }
+        and { Exit: ExitPhase.None, IsHandingOver: false, CountedFor: not 0 }
+        && CountedFor == members && !KnownGroups.Contains(group);
 
     internal ReplicaRecord Next(RecordEvent happened) => happened switch
     {
@@ -80,9 +87,10 @@ internal sealed record ReplicaRecord
         RecordEvent.Listed listed => List(listed),
         RecordEvent.HeardCluster => HearCluster(),
         RecordEvent.AdditionBegan addition => IsNewcomer(addition) ? this with { Entry = EntryPhase.Joining } : this,
-        RecordEvent.AdditionEnded => this with { Entry = EntryPhase.Added },
+        RecordEvent.AdditionEnded => this with { Entry = EntryPhase.Added, WasWhole = true },
         RecordEvent.Removed => IsCandidate ? this with { Entry = EntryPhase.Member } : this,
-        RecordEvent.GroupsCounted census => Count(census.Groups),
+        RecordEvent.HeardGroups heard => HearGroups(heard.Groups),
+        RecordEvent.Counted census => this with { CountedFor = census.Members },
         _ => NextExit(happened),
     };
 
@@ -105,12 +113,11 @@ internal sealed record ReplicaRecord
     {
         (EntryPhase.Joining, _) or (EntryPhase.Waiting, { HasGroups: false } or { HasLayout: true }) => this,
         (_, { HasGroups: true }) => this with { Entry = EntryPhase.Member },
-        _ => this with { Entry = start.HasBackup ? EntryPhase.Restored : EntryPhase.Forming, KnownGroups = null },
+        _ => this with { Entry = start.HasBackup ? EntryPhase.Restored : EntryPhase.Forming, WasWhole = false },
     };
 
-    /// <summary>No group is older than the cluster's first.</summary>
     private ReplicaRecord List(RecordEvent.Listed listed) => Entry is EntryPhase.Forming or EntryPhase.Restored
-        ? this with { Entry = EntryPhase.Member, KnownGroups = listed.IsFounder ? [] : null }
+        ? this with { Entry = EntryPhase.Member, WasWhole = listed.IsFounder }
         : this;
 
     private ReplicaRecord HearCluster() => Entry switch
@@ -123,16 +130,8 @@ internal sealed record ReplicaRecord
     /// <summary>A group can list a newcomer before the coordinator reaches it. A member is also "added" when only its
     /// address changes, and then stays ready.</summary>
     private bool IsNewcomer(RecordEvent.AdditionBegan addition) =>
-        Entry != EntryPhase.Added && (Entry != EntryPhase.Member || KnownGroups is null || addition.IsReturning);
+        Entry != EntryPhase.Added && (Entry != EntryPhase.Member || !WasWhole || addition.IsReturning);
 
-    private ReplicaRecord Count(uint[]? groups)
-    {
-        if (groups is null)
-        {
-            return this with { KnownGroups = null };
-        }
-
-        uint[] all = [.. groups.Union(KnownGroups ?? []).Order()];
-        return all.Length == KnownGroups?.Length ? this : this with { KnownGroups = all };
-    }
+    private ReplicaRecord HearGroups(uint[] groups) =>
+        groups.Except(KnownGroups).Any() ? this with { KnownGroups = [.. groups.Union(KnownGroups).Order()] } : this;
 }

@@ -18,6 +18,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored, ulong incarna
     private readonly Dictionary<ConfigurationMember, int> _uses = [];
     private readonly ConcurrentDictionary<uint, uint[]> _unrestored = [];
     private readonly ConcurrentDictionary<uint, bool> _newcomers = [];
+    private readonly HashSet<uint> _groups = [];
     private volatile ConfigurationMember[] _rows = [];
     private volatile uint[] _voters = [];
 
@@ -31,6 +32,23 @@ internal sealed class Roster(EngineOptions options, uint[] stored, ulong incarna
     internal ConfigurationMember[] Rows => _rows;
 
     internal uint[] Voters => _voters;
+
+    /// <summary>Identifies the members' directories. It is 0 unless this directory is one of them.</summary>
+    internal ulong Digest { get; private set; }
+
+    /// <summary>The groups that have been stored here since startup, on any members. The list only grows.</summary>
+    internal uint[] Stored
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _groups];
+            }
+        }
+    }
+
+    internal int StoredCount => _groups.Count;
 
     /// <summary>This replica and its peers, in ascending order.</summary>
     internal uint[] Configured { get; } =
@@ -126,15 +144,30 @@ internal sealed class Roster(EngineOptions options, uint[] stored, ulong incarna
     internal EndPoint? AddressOf(uint replica) =>
         _rows.FirstOrDefault(row => row.Replica == replica) is { } row ? Member.Of(row).EndPoint : null;
 
+    internal void RecordStored(uint group)
+    {
+        lock (_gate)
+        {
+            _ = _groups.Add(group);
+        }
+    }
+
     /// <summary>A group has opened, changed its members or closed. The last group's members outlast it.</summary>
     internal void Update(GroupOptions group, Configuration before, Configuration after)
     {
+        if (after.Epoch != 0 && !group.IsLocal)
+        {
+            RecordStored(group.Group);
+        }
+
         if (!Spans(group))
         {
             return;
         }
 
-        if (after.Find(options.Replica) is { IsVoter: true } && after.Lists(options.Replica, incarnation))
+        // A shard must not wait for the record's lock without need, because it is held while the file is written.
+        if (record.Current.Entry is EntryPhase.Forming or EntryPhase.Restored
+            && after.Find(options.Replica) is { IsVoter: true } && after.Lists(options.Replica, incarnation))
         {
             record.Note(new RecordEvent.Listed(IsFounder: after.Epoch == Configuration.FirstEpoch));
         }
@@ -167,9 +200,14 @@ internal sealed class Roster(EngineOptions options, uint[] stored, ulong incarna
             {
                 _rows = [.. _uses.Keys.OrderBy(static row => row.Replica).ThenBy(static it => it.Address is [])];
                 _voters = [.. _rows.Where(IsVoter).Select(static row => row.Replica).Distinct()];
+                Digest = ComputeDigest();
             }
         }
     }
+
+    private ulong ComputeDigest() => !_rows.Any(row => Names(row, options.Replica, incarnation)) ? 0 : _rows
+        .Select(static row => (row.Replica, row.Incarnation)).Distinct().Order()
+        .Aggregate(0UL, static (hash, it) => unchecked(((hash + it.Replica) * 0x9E3779B97F4A7C15UL) ^ it.Incarnation));
 
     /// <summary>A replica that is only outside the in-sync set still counts, or new groups would omit it.</summary>
     private bool IsVoter(ConfigurationMember row) =>

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Net;
-using CoreEngine.Context;
 using CoreEngine.HotStuff;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;

@@ -1,7 +1,6 @@
 using System;
 using System.Linq;
 using System.Text;
-using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;

@@ -1,5 +1,4 @@
 using System;
-using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;

@@ -29,9 +29,9 @@ internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, 
         uint[] listed = host.Roster.Configured;
         bool isSame = !listed.Any(plan.Retires) && plan.Add.All(it => listed.Contains(it.Replica));
         return host.Standing.HasFormed || isSame ? null
-            : $"no group has formed on replica {host.Options.Replica}, so nothing would record the change. If the "
-                + "cluster has data, make the call on a replica that holds it. Otherwise change Replicas or Peers on "
-                + "every machine";
+            : $"replica {host.Options.Replica} is not a member yet, because no group has formed on it. So nothing "
+                + "would record the change. If the cluster has data, make the call on a replica that holds it. "
+                + "Otherwise change Replicas or Peers on every machine";
     }
 
     /// <summary>Whether the caller takes this directory back, which ends the change that it began before it left.

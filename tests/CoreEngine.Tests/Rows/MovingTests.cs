@@ -127,8 +127,17 @@ public sealed class MovingTests
     [SimulatedFact]
     public async Task A_new_group_logs_no_command_if_a_member_has_gone_before_it_announced_itself()
     {
-        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Till(), 3, Pin);
-        cluster.Engines.Partition(3);
+        await using InMemoryCluster engines = await InMemoryCluster.StartAsync(3, Pin);
+        Dictionary<uint, Group> cluster = [];
+        foreach (uint replica in new uint[] { 1, 2, 3 })
+        {
+            cluster[replica] = await engines[replica].OpenGroupAsync("rows", new Till(), GroupOptions.Raft());
+        }
+
+        // An announcement needs a leader.
+        await UntilAsync(() => cluster[1].Members.Epoch != 0 && cluster[2].Members.Epoch != 0, pauseMs: 1);
+        Assert.All(cluster.Values, static it => Assert.Equal(0u, it.Status.Leader));
+        engines.Partition(3);
         await Ambient.Delay(TimeSpan.FromSeconds(30));
         Assert.Equal(RefusalCode.NotDeployed, (await cluster[1].As<Till>().DrawAsync()).Receipt.Refusal.Code);
         Assert.Contains(cluster[1].Problems, static it => it.Contains("all its members are online"));

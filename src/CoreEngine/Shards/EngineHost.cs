@@ -65,9 +65,10 @@ internal sealed class EngineHost : IEngineHost
         _log = log;
         Changes = new ReplicaChanges(this, Documents);
 
-        // A restored replica can open its documents before the cluster has formed.
-        bool awaitsControl = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnformed: true, IsUnused: false };
-        uint[] stored = [.. storages.SelectMany(it => it.Recovery.StoredVoters(withLone: !awaitsControl)).Distinct()];
+        // A restored replica can open its documents, and groups of its own, before the cluster has formed.
+        bool isEarly = record is { Entry: EntryPhase.Restored }
+            || storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnformed: true, IsUnused: false };
+        uint[] stored = [.. storages.SelectMany(it => it.Recovery.StoredVoters(withLone: !isEarly)).Distinct()];
         Roster = new(options, stored, Incarnation, new(options, record))
         {
             Fence = id => Standing!.StopSecondCluster(id),

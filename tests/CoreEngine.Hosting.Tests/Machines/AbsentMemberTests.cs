@@ -122,6 +122,22 @@ public sealed partial class AbsentMemberTests
     }
 
     [SimulatedFact]
+    public async Task A_newcomer_that_was_cut_off_enters_the_first_documents_without_a_restart()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync();
+        _ = await cluster.OpenGroupAsync("old", static () => new Clicks());
+        cluster[3].Host.Roster.Record.Apply(new Members.Records.RecordEvent.AdditionEnded());
+        await Ambient.Delay(CensusMs);
+        cluster.Partition(3);
+        await Ambient.Delay(10_000);
+        _ = await cluster[1].Documents.OpenAsync("notes");
+        Assert.Null(cluster[3].Host.Documents.AppliedMembers);
+
+        cluster.Heal();
+        await Polling.UntilAsync(() => cluster[3].Host.Documents.AppliedMembers is not null);
+    }
+
+    [SimulatedFact]
     public async Task Members_change_only_once_a_group_can_record_that()
     {
         await using var cluster = new HostCluster(4, static _ => { });
@@ -135,11 +151,15 @@ public sealed partial class AbsentMemberTests
     }
 
     [SimulatedTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Empty_peers_of_a_restored_replica_are_not_ready(bool hasRestarted)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public async Task Empty_peers_of_a_restored_replica_are_not_ready(bool hasRestarted, bool hasOwnGroup)
     {
         await using var cluster = new HostCluster(3, static _ => { });
+        Task OpenOwnAsync() => !hasOwnGroup ? Task.CompletedTask : cluster.Engine(1)
+            .OpenGroupAsync("own", new Clicks(), new GroupOptions { Group = 7, InitialMembers = [1] }).AsTask();
         await cluster.StartAllAsync();
         Document[] notes = await Task.WhenAll(
             Enumerable.Range(1, 3).Select(id => cluster.Engine(id).Documents.OpenAsync("notes").AsTask()));
@@ -152,14 +172,17 @@ public sealed partial class AbsentMemberTests
 
         await cluster.StopAsync([1, 2, 3], losesDisks: true);
         await cluster.StartWithAsync(1, new() { ["RestoreFrom"] = file });
+        await OpenOwnAsync();
         if (hasRestarted)
         {
             // It has opened its documents by then, and those form alone.
             await Ambient.Delay(10_000);
             await cluster.StopAsync(1);
             await cluster.StartWithAsync(1, new() { ["RestoreFrom"] = file });
+            await OpenOwnAsync();
         }
 
+        await Ambient.Delay(5000);
         await cluster.StartAsync([2, 3], [1, 2, 3]);
         await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
         Assert.Contains("replica 1 holds a backup", (await cluster.CheckAsync(2, "ready")).Description);

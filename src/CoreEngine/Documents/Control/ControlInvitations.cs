@@ -38,7 +38,7 @@ internal sealed class ControlInvitations(DocumentOpenings documents, Roster rost
 
         // The others completed the bootstrap while this replica restarted, or was down.
         MessageType.AppendEntries or MessageType.PreVoteRequest =>
-            documents.IsStored(ControlGroup.Id) || roster.Record.Current.Entry == EntryPhase.Member,
+            documents.IsStored(ControlGroup.Id) || roster.Record.Current.Entry is EntryPhase.Member or EntryPhase.Added,
         _ => false,
     };
 }

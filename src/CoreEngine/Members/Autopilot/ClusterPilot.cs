@@ -179,7 +179,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
                 plan.Add.Contains(next) ? [layout.PeerOf(next)] : [], host.Roster.Contains(next) ? [next] : [])
             {
                 IsAutomatic = true,
-                AskedBy = Array.Find(_intents.Current, it => it.Replica == next && it.Asks)?.Incarnation ?? 0,
+                AskedBy = Array.Find(_intents.Current, it => it.Replica == next)?.Incarnation ?? 0,
             };
             _running = (next, changes.ChangeAsync(change, null, default));
         }

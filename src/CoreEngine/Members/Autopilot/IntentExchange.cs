@@ -11,6 +11,7 @@ using CoreEngine.Members.Records;
 using CoreEngine.Members.Standings;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using static CoreEngine.Members.Records.EntryPhase;
 
 namespace CoreEngine.Members.Autopilot;
 
@@ -41,7 +42,7 @@ internal sealed class IntentExchange(EngineLoop loop, int? replicas, ReplicaStan
     private bool Asks => standing is { Asks: true };
 
     /// <inheritdoc cref="Intent.HoldsBackup"/>
-    internal bool HoldsBackup => IsRestoredOnly && standing?.Current.Kind == StandingKind.Forming;
+    internal bool HoldsBackup => IsRestoredOnly && standing is { AwaitsCluster: true };
 
     private bool IsRestoredOnly => _shard.Roster is { WasRestored: true, HasGroups: false };
 
@@ -108,7 +109,7 @@ internal sealed class IntentExchange(EngineLoop loop, int? replicas, ReplicaStan
         }
 
         _dueNs = _shard.Now + PeriodNs;
-        _isSending = replicas is not null || HoldsBackup;
+        _isSending = replicas is not null || (IsRestoredOnly && _shard.Roster!.Record.Current.Entry == Restored);
         for (uint replica = 1; _isSending && replica <= Limits.ReplicasMax; replica++)
         {
             if (loop.Peers.IsLinked(replica))

@@ -88,6 +88,10 @@ internal sealed class ReplicaStanding(
     /// <summary>Some group has formed on this directory.</summary>
     internal bool HasFormed => roster.HasGroups || groups().Any(static it => it.Configuration.Epoch != 0);
 
+    /// <summary>No group has formed here, or only groups on subsets while one of the whole cluster waits.</summary>
+    internal bool AwaitsCluster => Current.Kind is var kind && (kind == StandingKind.Forming
+        || (kind == StandingKind.Member && roster.Rows is [] && groups().Any(static it => Roster.Spans(it.Options))));
+
     private ReplicaRecord Record => roster.Record.Current;
 
     private long Now => loops[0].Shard.FreshNow();

@@ -20,6 +20,9 @@
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh api-docs         builds a browsable API reference into out/api-docs, with docfx
 #   ./build.sh bench [args]     builds, then runs the load tool
+#   ./build.sh bench width [--rows PATTERN...]
+#                               measures each feature through each interface, beside floors, Redis, Garnet and Orleans
+#   ./build.sh bench manual     runs the benchmarks of docs/performance.md in turn; needs root
 #   ./build.sh bench crdt-peers [sections]
 #                               measures documents beside other CRDT libraries and servers, and at ten times the size
 #   ./build.sh bench regions [sections] [--quick]
@@ -315,6 +318,20 @@ crdt_peers() {
     exec "$root/bench/CoreEngine.CrdtBench/bin/$configuration/$framework/CoreEngine.CrdtBench" "$@"
 }
 
+# A peer that cannot be installed is reported in its rows. Redis is conda-forge's if possible, because Debian's is old.
+want_width_peers() {
+    local version=2.2.13 redis=$root/out/redis
+    local garnet=$root/out/tools/garnet-$version
+    if [ ! -x "$redis/bin/redis-server" ] && command -v micromamba >/dev/null 2>&1; then
+        micromamba create -q -y -p "$redis" -c conda-forge redis-server >&2 || say "build.sh: using Debian's Redis"
+    fi
+    export PATH=$redis/bin:$garnet:$PATH
+    want "RESP cannot be measured" redis-server:redis-server redis-benchmark:redis-tools
+    [ -x "$garnet/garnet-server" ] || dotnet tool install garnet-server --version "$version" --tool-path "$garnet" >&2 \
+        || say "build.sh: Garnet could not be installed"
+    compile bench/CoreEngine.Orleans --no-dependencies || say "build.sh: the Orleans peer does not build"
+}
+
 regions() {
     [ "$(id -u)" = 0 ] || stop "bench regions needs root, for network namespaces and mounts"
     # RUNLEVEL asks the etcd package not to start its service.
@@ -371,8 +388,9 @@ main() {
         test-kubernetes | test-systemd | test-images) test_deployment "${command#test-}" "$@" ;;
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
+            [ "${1:-}" != manual ] || exec "$root/bench/manual.sh"
             [ "${1:-}" != regions ] || regions "${@:2}"
-            [[ ! ${1:-} =~ ^(cache|clients|cost|farm|redis)$ ]] \
+            [[ ! ${1:-} =~ ^(cache|clients|cost|farm)$ ]] \
                 || want "Redis cannot be measured" redis-server:redis-server
             # It starts a client with the packages' precompiled assemblies.
             [ "${1:-}" != clients ] || pack >/dev/null
@@ -380,6 +398,7 @@ main() {
             [ "${1:-}" != growth ] || want "traffic cannot be counted" ss:iproute2
             [ "${1:-}" != http ] || want "the web services cannot be loaded" wrk:wrk
             build
+            [ "${1:-}" != width ] || want_width_peers
             exec "$root/bench/CoreEngine.Load/bin/$configuration/$framework/CoreEngine.Load" "$@"
             ;;
         types)

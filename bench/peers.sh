@@ -1,22 +1,11 @@
 #!/usr/bin/env bash
-# Redis, etcd, dotNext, Kommander and CoreEngine under the same load on this machine; see docs/performance.md.
+# etcd, dotNext, Kommander and CoreEngine under the same load on this machine; see docs/performance.md.
 #   bench/peers.sh [--seconds S] [--repetitions N] [--payloads B...] [--outstanding N...] [--json FILE]
-#   bench/peers.sh redis [--repetitions N]
-# Without arguments it runs both. Redis is conda-forge's if micromamba is present, or else Debian's.
 # etcd is Debian's etcd-server; where it is missing and packages may be installed, it is installed.
 # A newer etcd gets rows of its own: the binary that ETCD_CURRENT names, or else conda-forge's if micromamba is present.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-
-if [ "${1:-redis}" = redis ]; then
-    if [ ! -x "$root/out/redis/bin/redis-server" ] && command -v micromamba >/dev/null 2>&1; then
-        micromamba create -q -y -p "$root/out/redis" -c conda-forge redis-server >&2 ||
-            printf "peers.sh: conda-forge's Redis could not be installed; using Debian's\n" >&2
-    fi
-    PATH=$root/out/redis/bin:$PATH "$root/build.sh" bench redis "${@:2}"
-    [ $# = 0 ] || exit 0
-fi
 
 if ! command -v etcd >/dev/null 2>&1; then
     printf 'installing etcd-server\n' >&2

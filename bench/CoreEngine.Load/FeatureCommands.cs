@@ -62,17 +62,6 @@ internal static class FeatureCommands
             Callers(),
             Ladder.LadderRows.OwnOptions),
         Of(
-            "tables",
-            "a class with tables against a deterministic one, and a million rows against ten thousand",
-            Ladder.TableRows.RunAsync,
-            Callers(),
-            Ladder.TableRows.OwnOptions),
-        Of(
-            "feed",
-            "writes with ten change feed consumers and without, interleaved in one process, 16 B",
-            FeedRows.RunAsync,
-            Callers()),
-        Of(
             "transactions",
             "transactions against plain writes, and two groups against one",
             TransactionRows.RunAsync,
@@ -101,7 +90,6 @@ internal static class FeatureCommands
             "HybridCache, SignalR and rate limits on three replicas against the same on Redis, interleaved",
             FarmRows.RunAsync,
             Size("--callers", "calls in flight, spread over the three replicas", 256)),
-        Of("outbox", "HTTP delivery against plain posts", OutboxRows.RunAsync, Size("--keys", "effect keys", 1_000)),
         Of("levels", "the cluster at every level of durability, 16 B", CallRows.LevelsAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", CallRows.SessionsAsync),
     ];

@@ -20,12 +20,11 @@ internal static class Program
         RootCommand root = BenchCommand.Create();
         root.Subcommands.Add(GatesCommand.Create());
         root.Subcommands.Add(PeersCommand.Create());
-        root.Subcommands.Add(RedisCommand.Create());
+        root.Subcommands.Add(Width.WidthCommand.Create());
         root.Subcommands.Add(Cost.CostCommand.Create());
         root.Subcommands.Add(Failover.Create());
         root.Subcommands.Add(Regions.RegionsCommand.Create());
         root.Subcommands.Add(HostsCommand.Create());
-        root.Subcommands.Add(Features.LocksCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());
         root.Subcommands.Add(Clients.ClientsCommand.Create());
         foreach (Command feature in FeatureCommands.Create())

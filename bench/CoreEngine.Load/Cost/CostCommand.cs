@@ -146,8 +146,6 @@ internal sealed class CostCommand(BenchRun run)
             run.Print($"  CPU / etcd's: {runner.Ratio(Ours, Etcd, Cpu)}");
         }
 
-        await new RedisCommand(run, ours, redis, run.Get(Rounds)).CompareUnpipelinedAsync();
-
         Task<PacedCost> MeasureOursAsync(int rate) =>
             PacedCost.MeasureAsync(ours.Processes, rate, _seconds, n => Set(ourLink, n));
 

@@ -134,12 +134,12 @@ internal static class HttpRows
         })];
     }
 
-    internal static string PathOf(string program)
+    internal static string PathOf(string program, string builder = "./build.sh")
     {
         string path = Path.GetFullPath(Path.Combine(AppContext.BaseDirectory, "..", "..", "..", "..", "..", program));
         if (!File.Exists(path))
         {
-            throw new IOException($"{path} is missing; run ./build.sh, which builds it");
+            throw new IOException($"{path} is missing; run {builder}, which builds it");
         }
 
         return path;

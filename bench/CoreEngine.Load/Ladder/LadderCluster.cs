@@ -23,13 +23,12 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
 
     private static readonly byte[] Payload = new byte[256];
 
-    private readonly List<Engine> _engines = [];
+    private readonly EngineTrio _trio = new(home, stop);
     private readonly List<ShardedStore> _stores = [];
     private readonly List<ChangeTable> _tables = [];
 
     /// <summary>The loop of one caller at a replica.</summary>
     private Func<int, CancellationToken, Task> _call = null!;
-    private Group[] _groups = [];
     private long _done;
     private long _doneMax;
     private long _failures;
@@ -49,7 +48,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     /// <summary>Returns once a call of the row has succeeded at each replica.</summary>
     internal async Task OpenAsync(string row)
     {
-        await OpenEnginesAsync();
+        _ = await _trio.OpenAsync();
         await (row switch
         {
             Raw => OpenRawAsync(),
@@ -65,7 +64,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
             _ => throw new ArgumentException($"There is no row '{row}'.", nameof(row)),
         });
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        for (int replica = 0; replica < _engines.Count; replica++)
+        for (int replica = 0; replica < _trio.Engines.Count; replica++)
         {
             (_done, _doneMax) = (0, 1);
             await _call(replica, timeout.Token);
@@ -73,52 +72,29 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
         }
     }
 
-    /// <summary>Opens a group, and returns its leader. <see cref="Use"/> then says what the callers do.</summary>
-    internal async Task<Group> OpenLeaderAsync(Func<IStateMachine> create)
-    {
-        await OpenEnginesAsync();
-        _groups = await OpenGroupsAsync(_ => create());
-        return _groups[await _groups[0].WaitForLeaderAsync(stop) - 1];
-    }
-
-    /// <summary>Takes a snapshot at each replica of that group.</summary>
-    internal Task SnapshotAsync() => Task.WhenAll(_groups.Select(async group =>
-    {
-        SnapshotResult result = await group.SnapshotAsync(stop);
-        _ = result.IsTaken ? 0 : throw new IOException($"No snapshot was taken: {result}");
-    }));
-
     /// <summary>Runs the callers until either limit is reached, and returns the number of successful calls.</summary>
     internal async Task<long> RunAsync(double seconds, long callsMax = long.MaxValue)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         end.CancelAfter(TimeSpan.FromSeconds(seconds));
         (_done, _doneMax, _failures, _longestMs) = (0, callsMax, 0, 0);
-        await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => _call(caller % _engines.Count, end.Token)));
+        await Task.WhenAll(
+            Enumerable.Range(0, callers).Select(caller => _call(caller % _trio.Engines.Count, end.Token)));
         return _done;
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach (IAsyncDisposable open in _stores.Concat<IAsyncDisposable>(_engines))
+        foreach (ShardedStore store in _stores)
         {
-            await open.DisposeAsync();
+            await store.DisposeAsync();
         }
 
+        await _trio.DisposeAsync();
         _tables.ForEach(static table => table.Dispose());
-        Directory.Delete(home, recursive: true);
     }
 
     private static IdempotencyKey NewKey() => IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromMinutes(5));
-
-    private async Task OpenEnginesAsync()
-    {
-        GC.Collect();
-        foreach (EngineOptions options in LocalCluster.Format(home))
-        {
-            _engines.Add(await Engine.OpenAsync(options, stop));
-        }
-    }
 
     private ChangeTable CreateTable(int replica)
     {
@@ -126,8 +102,8 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
         return _tables[^1];
     }
 
-    private Task<Group[]> OpenGroupsAsync(Func<int, IStateMachine> create) => Task.WhenAll(_engines.Select(
-        async (engine, replica) => await engine.OpenGroupAsync("ladder", create(replica), Options, stop)));
+    private Task<Group[]> OpenGroupsAsync(Func<int, IStateMachine> create) =>
+        _trio.OpenGroupsAsync("ladder", create, _ => Options);
 
     private async Task OpenRawAsync()
     {
@@ -148,7 +124,8 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
 
     private async Task OpenStoreAsync(bool reads)
     {
-        _stores.AddRange(await Task.WhenAll(_engines.Select(e => ShardedStore.OpenAsync(e, "ladder", null, stop))));
+        _stores.AddRange(
+            await Task.WhenAll(_trio.Engines.Select(e => ShardedStore.OpenAsync(e, "ladder", null, stop))));
         if (!reads)
         {
             Use(at => _stores[at].PutAsync(Change.NextItem(), Payload), static result => result.IsCommitted);
@@ -165,7 +142,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     }
 
     /// <summary>The loop awaits the library's own task, so that it allocates nothing for a call.</summary>
-    internal void Use<T>(Func<int, ValueTask<T>> call, Func<T, bool> hasSucceeded) => _call = async (replica, end) =>
+    private void Use<T>(Func<int, ValueTask<T>> call, Func<T, bool> hasSucceeded) => _call = async (replica, end) =>
     {
         for (long done = 0; done < _doneMax && !end.IsCancellationRequested;)
         {

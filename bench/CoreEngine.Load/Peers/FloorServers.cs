@@ -30,10 +30,10 @@ internal sealed class FloorServers(string directory, CancellationToken stop) : I
         _servers.Start([.. follower, $"{Leader.Port}"]);
         _servers.Start(follower);
         _servers.Start(follower);
-        return _servers.FindLeaderAsync("the floor", [Leader], TakesWritesAsync, stop);
+        return _servers.FindLeaderAsync("the floor", [Leader], address => TakesWritesAsync(address, stop), stop);
     }
 
-    private async Task<bool> TakesWritesAsync(IPEndPoint address)
+    internal static async Task<bool> TakesWritesAsync(IPEndPoint address, CancellationToken stop)
     {
         try
         {

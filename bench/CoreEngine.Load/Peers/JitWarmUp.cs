@@ -18,10 +18,15 @@ internal static class JitWarmUp
     private const double CompilingMax = 0.01;
 
     /// <summary>Repeats a round of load until the runtime's background compiler is idle.</summary>
-    internal static async Task RunAsync(IReadOnlyList<ChildProcess> processes, Func<Task> round)
+    internal static Task RunAsync(IReadOnlyList<ChildProcess> processes, Func<Task> round) =>
+        RunAsync(() => [.. processes.Select(static process => process.Id)], round, RoundsMax);
+
+    /// <param name="processIds">Is asked before each round, because the first may start processes.</param>
+    internal static async Task RunAsync(Func<int[]> processIds, Func<Task> round, int roundsMax)
     {
-        for (int i = 0; i < RoundsMax; i++)
+        for (int i = 0; i < roundsMax; i++)
         {
+            int[] processes = processIds();
             double[] before = [.. processes.Select(CompilerSeconds)];
             long started = Stopwatch.GetTimestamp();
             await round();
@@ -34,10 +39,11 @@ internal static class JitWarmUp
     }
 
     /// <summary>The CPU time of the compiler's thread, which exits after some idle seconds.</summary>
-    private static double CompilerSeconds(ChildProcess process)
+    private static double CompilerSeconds(int process)
     {
         double nanoseconds = 0;
-        foreach (string thread in Directory.GetDirectories($"/proc/{process.Id}/task"))
+        string threads = $"/proc/{process}/task";
+        foreach (string thread in Directory.Exists(threads) ? Directory.GetDirectories(threads) : [])
         {
             try
             {

@@ -4,6 +4,7 @@ using System.CommandLine;
 using System.IO;
 using System.Linq;
 using System.Reflection;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
@@ -67,10 +68,15 @@ internal sealed class PeersCommand(BenchRun run)
     private async Task<bool> RunAsync()
     {
         int repetitions = int.Clamp(run.Get(Repetitions), 1, 100);
-        var runner = new Runner<List<Measurement>>(repetitions) { IsOrderFixed = true, Progress = BenchRun.Progress };
+        var runner = new Runner<List<Measurement>>(repetitions)
+        {
+            IsOrderFixed = true,
+            Progress = BenchRun.Progress,
+            Stop = run.Stop,
+        };
         Dictionary<string, string> names = AddVariants(runner);
-        run.Print($"peers:   {string.Join(", ", runner.Names.Except([Served, Embedded]).Select(name => names[name]))}");
         await runner.RunAsync(run.Stop);
+        run.Print($"peers:   {string.Join(", ", runner.Names.Except([Served, Embedded]).Select(name => names[name]))}");
         run.Print($"medians of {repetitions} repetitions of {_seconds:0.##} s, closed loop");
         run.Print($"machine: {run.Others}");
         run.Print("");
@@ -81,7 +87,9 @@ internal sealed class PeersCommand(BenchRun run)
             foreach ((string ours, string theirs) in Compared.Where(pair => names.ContainsKey(pair.Theirs)))
             {
                 run.Print($"{names[ours]} / {names[theirs]}, {payload:N0} B, {outstanding:N0} in flight: "
-                    + $"{runner.Ratio(ours, theirs, round => round[index].Rate)}");
+                    + (runner.FailureOf(theirs) is { } failure
+                        ? $"FAILED: {failure}"
+                        : $"{runner.Ratio(ours, theirs, round => round[index].Rate)}"));
             }
         }
 
@@ -95,11 +103,11 @@ internal sealed class PeersCommand(BenchRun run)
             PeersPlot.Write(plot.FullName, rows, names);
         }
 
-        return !_rows.IsBroken;
+        return !rows.Any(static row => row is { IsBroken: true, Key.Layer: Served or Embedded });
     }
 
     /// <returns>The display name of each variant, with a peer's version.</returns>
-    /// <exception cref="IOException">An etcd cannot be started, or the tool is not built.</exception>
+    /// <exception cref="IOException">The tool is not built.</exception>
     private Dictionary<string, string> AddVariants(Runner<List<Measurement>> runner)
     {
         string tool = Options.RespTool(run.Get(Options.Resp))
@@ -107,11 +115,10 @@ internal sealed class PeersCommand(BenchRun run)
         Dictionary<string, string> names = [];
         if (run.Get(Peers)!.Contains(Etcd))
         {
-            string packaged = run.Get(EtcdPath)!;
-            Add(Etcd, $"etcd {EtcdCluster.Version(packaged)}", () => EtcdAsync(Etcd, packaged));
+            AddEtcd(Etcd, run.Get(EtcdPath)!);
             if (run.Get(CurrentEtcdPath) is { } current)
             {
-                Add(CurrentEtcd, $"etcd {EtcdCluster.Version(current)}", () => EtcdAsync(CurrentEtcd, current));
+                AddEtcd(CurrentEtcd, current);
             }
 
             Add(Served, "CoreEngine server", () => ServedAsync(tool));
@@ -121,14 +128,19 @@ internal sealed class PeersCommand(BenchRun run)
         {
             // Seen with strace: the leader syncs before it commits, but followers reply before they write.
             string[] node = ProcessGroup.OwnCommand(DotNextNode.CommandName);
-            Add(DotNext, $"dotNext {DotNextNode.Version}", () => LibraryAsync(DotNext, node, "leader/power"));
+            AddPeer(
+                DotNext,
+                () => $"dotNext {DotNextNode.Version}",
+                stop => LibraryAsync(DotNext, node, "leader/power", stop));
         }
 
         if (run.Get(KommanderPath) is { } program && run.Get(Peers)!.Contains(Kommander))
         {
-            Version version = AssemblyName.GetAssemblyName($"{program.DirectoryName}/Kommander.dll").Version!;
-            string[] node = ["dotnet", program.FullName];
-            Add(Kommander, $"Kommander {version.ToString(3)}", () => LibraryAsync(Kommander, node, "quorum/power"));
+            string library = $"{program.DirectoryName}/Kommander.dll";
+            AddPeer(
+                Kommander,
+                () => $"Kommander {AssemblyName.GetAssemblyName(library).Version!.ToString(3)}",
+                stop => LibraryAsync(Kommander, ["dotnet", program.FullName], "quorum/power", stop));
         }
 
         Add(Embedded, "CoreEngine embedded", EmbeddedAsync);
@@ -139,11 +151,27 @@ internal sealed class PeersCommand(BenchRun run)
             names.Add(layer, name);
             runner.Add(layer, measure);
         }
+
+        void AddEtcd(string layer, string program) =>
+            AddPeer(layer, () => $"etcd {EtcdCluster.Version(program)}", stop => EtcdAsync(layer, program, stop));
+
+        // Even asking for its version can fail.
+        void AddPeer(string layer, Func<string> name, Func<CancellationToken, Task<List<Measurement>>> measure)
+        {
+            names.Add(layer, layer);
+            runner.AddFallible(layer, MeasureAsync, TimeSpan.FromSeconds(120 + (Loads.Count() * 4 * _seconds)));
+
+            Task<List<Measurement>> MeasureAsync(CancellationToken stop)
+            {
+                names[layer] = name();
+                return measure(stop);
+            }
+        }
     }
 
-    private async Task<List<Measurement>> EtcdAsync(string layer, string program)
+    private async Task<List<Measurement>> EtcdAsync(string layer, string program, CancellationToken stop)
     {
-        using var cluster = new EtcdCluster(run.PathOf("etcd"), run.Stop);
+        using var cluster = new EtcdCluster(run.PathOf(layer), stop);
         await cluster.StartAsync(program);
 
         // The client's own code must be hot before the first row: its cost would be etcd's.
@@ -153,12 +181,13 @@ internal sealed class PeersCommand(BenchRun run)
             layer, key => cluster.MeasureAsync(key, key == first ? WarmSeconds : WarmSeconds / 2, _seconds));
     }
 
-    private async Task<List<Measurement>> LibraryAsync(string layer, string[] command, string durability)
+    private async Task<List<Measurement>> LibraryAsync(
+        string layer, string[] command, string durability, CancellationToken stop)
     {
         using var cluster = new LibraryCluster(run.PathOf(layer), _outstanding.Max(), command, durability);
         var warm = new RowKey(layer, _payloads[0], _outstanding.Max());
-        await JitWarmUp.RunAsync(cluster.Processes, () => cluster.MeasureAsync(warm, 0, WarmSeconds, run.Stop));
-        return await MeasureAsync(layer, key => cluster.MeasureAsync(key, WarmSeconds / 2, _seconds, run.Stop));
+        await JitWarmUp.RunAsync(cluster.Processes, () => cluster.MeasureAsync(warm, 0, WarmSeconds, stop));
+        return await MeasureAsync(layer, key => cluster.MeasureAsync(key, WarmSeconds / 2, _seconds, stop));
     }
 
     private async Task<List<Measurement>> ServedAsync(string tool)

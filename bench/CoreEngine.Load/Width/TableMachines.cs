@@ -1,7 +1,7 @@
 using System;
 using System.Collections.Generic;
 
-namespace CoreEngine.Load.Ladder;
+namespace CoreEngine.Load.Width;
 
 internal sealed class BankAccount
 {

@@ -18,6 +18,16 @@ internal sealed partial class SegmentedLog
     /// <summary>The disk had no space for another segment: see <see cref="RetrySpares"/>.</summary>
     internal bool IsOutOfSpace => _spares.IsOutOfSpace;
 
+    /// <summary>The log has used less than half of a short first segment, and nothing else has called for a spare.
+    /// </summary>
+    internal bool IsSmall => _segments.Newest.Sequence == LogFormat.FirstSegment && _newestBytes < SegmentBytes
+        && BytesLeftInSegment - StagedBytes > _newestBytes / 2
+        && _spares is { Count: 0, IsOutOfSpace: false, ErasedBefore: 0 };
+
+    /// <summary>The owner expects the disk to fit the spares later, so a log that <see cref="IsSmall"/> has none.
+    /// </summary>
+    internal bool MayDeferSpares { get; set; }
+
     /// <summary>A write is waiting for space on a copy-on-write file system.</summary>
     internal bool IsWriteBlocked => _ring is RetryingRing { IsWaitingForSpace: true };
 

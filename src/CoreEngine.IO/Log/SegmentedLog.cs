@@ -244,6 +244,7 @@ internal sealed partial class SegmentedLog : IDisposable
 
         _spares.IsLogBusy = InFlight > 0 || Staging.StagedBytes > 0;
         _spares.IsUrgent = NeedsAnySegment;
+        _spares.IsDeferred = MayDeferSpares && IsSmall;
         _spares.Pump();
         PumpTrim();
         PumpRewrites();

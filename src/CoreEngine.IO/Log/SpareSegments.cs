@@ -107,6 +107,9 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>The disk counts as full, because its remaining space is kept for a snapshot.</summary>
     internal bool IsGrowthLimited { get; set; }
 
+    /// <summary>No new file is begun, because the log does not need one yet.</summary>
+    internal bool IsDeferred { get; set; }
+
     /// <summary>No spare may keep a page from before this LSN. Zero until the log is first erased.</summary>
     internal ulong ErasedBefore { get; set; }
 
@@ -324,7 +327,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
             _source = LogFormat.SegmentName(used.Sequence);
             _before = used.Use;
         }
-        else if ((IsOutOfSpace && !_isRetryDue && !isShort) || _count >= wanted)
+        else if ((IsOutOfSpace && !_isRetryDue && !isShort) || _count >= wanted || IsDeferred)
         {
             return false;
         }

@@ -5,7 +5,7 @@ using System.Threading;
 namespace CoreEngine.Context;
 
 /// <summary>Keeps the log from taking the disk space that the next large snapshot needs. Without that snapshot, the log
-/// could never shrink again.</summary>
+/// could never shrink again. It also lets a small log do without spares while the volume has plenty of space.</summary>
 /// <remarks>Shard's thread only. A worker measures the volume, because a failing disk may not answer. A snapshot of
 /// less than a segment needs none of this: it can be given a spare.</remarks>
 internal sealed class SnapshotSpace(ShardContext shard) : IThreadPoolWorkItem
@@ -19,9 +19,14 @@ internal sealed class SnapshotSpace(ShardContext shard) : IThreadPoolWorkItem
     /// <summary>A log with no more segments in use has nothing to free.</summary>
     private const int SegmentsMin = 2;
 
+    /// <summary>Spares are also the reserve for a full disk, so a small log takes them once the volume has less free
+    /// space than this. It checks once in each period.</summary>
+    private const int PlentySegments = 16;
+    private const long SmallLogPeriodNs = 10_000_000_000;
+
     private DriveInfo? _volume;
     private volatile bool _isMeasuring;
-    private long _dueNs;
+    private long _measuredNs;
     private long _dueProgress;
     private long _largest;
     private long _unfinished;
@@ -41,15 +46,20 @@ internal sealed class SnapshotSpace(ShardContext shard) : IThreadPoolWorkItem
         bool isTight = surplus > -Margin && surplus < (_largest / 8) + Margin;
         shard.Log.LimitGrowth(isTight && shard.Log.Segments.Count > SegmentsMin);
 
+        // HotStuff cannot free a full disk without its reserve.
+        bool isSmall = shard.TrustsPeers && shard.Log.IsSmall;
+        shard.Log.MayDeferSpares = isSmall && surplus > PlentySegments * shard.Log.SegmentBytes;
+
         long progress = (long)shard.Log.StagedEnd + shard.Snapshots.BytesWritten;
-        if (_isMeasuring || (progress < _dueProgress && (IsAmple || shard.Now < _dueNs)))
+        long dueNs = !IsAmple ? _measuredNs + PeriodNs : isSmall ? _measuredNs + SmallLogPeriodNs : long.MaxValue;
+        if (_isMeasuring || (progress < _dueProgress && shard.Now < dueNs))
         {
             return;
         }
 
-        (_dueProgress, _dueNs) = (progress + (shard.Log.SegmentBytes / 8), shard.Now + PeriodNs);
+        (_dueProgress, _measuredNs) = (progress + (shard.Log.SegmentBytes / 8), shard.Now);
         (_largest, _unfinished) = shard.Snapshots.MeasureFiles();
-        if (_largest <= shard.Log.SegmentBytes)
+        if (_largest <= shard.Log.SegmentBytes && !isSmall)
         {
             _available = Unknown;
             return;

@@ -38,7 +38,9 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
 
     internal int Requests => Peek(static table => table.Requests);
 
-    public bool WasReleased(SessionKey session, ulong request) => Peek(table => table.WasReleased(session, request));
+    public bool WasReleased(SessionKey session, ulong request) => _table?.WasReleased(session, request) == true;
+
+    public long? ReleaseVersion(SessionKey session) => _table?.ReleaseVersion(session);
 
     public async ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken)
     {

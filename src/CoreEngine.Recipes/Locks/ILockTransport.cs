@@ -25,6 +25,10 @@ internal interface ILockTransport
     /// <summary>Whether a request is known to have been released.</summary>
     bool WasReleased(SessionKey session, ulong request) => false;
 
+    /// <summary>Changes whenever <see cref="WasReleased"/> may have become true for a granted request. Null if only
+    /// asking can tell.</summary>
+    long? ReleaseVersion(SessionKey session) => null;
+
     /// <summary>Makes one attempt to commit a command.</summary>
     ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken);
 

@@ -17,6 +17,9 @@ internal sealed class SessionRecord(SessionKey key, int leaseMs)
 
     internal SortedDictionary<ulong, RequestRecord> Requests { get; } = [];
 
+    /// <summary>Local to this replica. See <see cref="LockTable.ReleaseVersion"/>.</summary>
+    internal long ReleaseVersion { get; set; }
+
     internal ulong Digest => RecordHash.Of(key.Id, key.Nonce, (ulong)leaseMs, Renewals, HighestRequest);
 }
 

@@ -34,6 +34,9 @@ internal sealed class LockSession
 
     /// <summary>By request ID.</summary>
     private readonly Dictionary<ulong, LockHandle> _handles = [];
+
+    /// <summary>The transport's release version at the last check of all handles; null if the next is due.</summary>
+    private long? _checkedVersion;
     private int _requests;
     private TimeSpan _idleSince;
     private TimeSpan _renewAt;
@@ -224,6 +227,9 @@ internal sealed class LockSession
 
             var handle = new LockHandle(this, command.Argument, command.Name, token);
             _handles.Add(command.Argument, handle);
+
+            // A forced release may have preceded the last check.
+            _checkedVersion = null;
             return handle;
         }
     }
@@ -295,7 +301,13 @@ internal sealed class LockSession
                 return null;
             }
 
-            Lose(request => _transport.WasReleased(_key, request));
+            long? version = _transport.ReleaseVersion(_key);
+            if (version is null || version != _checkedVersion)
+            {
+                _checkedVersion = version;
+                Lose(request => _transport.WasReleased(_key, request));
+            }
+
             if (_requests == 0 && now - _idleSince >= _options.LeaseDuration)
             {
                 // An idle provider should not keep the group writing.

@@ -22,6 +22,9 @@ internal sealed class LockTable
     private ulong _recordsDigest;
     private long _lastToken;
 
+    /// <summary>Local to this replica. It only rises, also across a restore.</summary>
+    private long _lastReleaseVersion;
+
     /// <summary>The lowest token that the current command may grant.</summary>
     private long _tokenFloor;
 
@@ -62,14 +65,23 @@ internal sealed class LockTable
     /// <returns>Unknown if this replica does not have the request, perhaps because it lags, or if it restores a
     /// snapshot. Repeating the Acquire command then gives the answer.</returns>
     internal Task<LockReply> WatchAsync(SessionKey key, ulong id) =>
-        _sessions.TryGetValue(key.Id, out SessionRecord? session) && session.Key == key
-        && session.Requests.TryGetValue(id, out RequestRecord? request)
+        Find(key) is { } session && session.Requests.TryGetValue(id, out RequestRecord? request)
             ? request.WatchAsync()
             : Task.FromResult(new LockReply(LockStatus.Unknown));
 
     /// <summary>Whether a request was removed from a session that goes on. False if this replica lags.</summary>
-    internal bool WasReleased(SessionKey key, ulong id) => _sessions.TryGetValue(key.Id, out SessionRecord? session)
-        && session.Key == key && id <= session.HighestRequest && !session.Requests.ContainsKey(id);
+    internal bool WasReleased(SessionKey key, ulong id)
+    {
+        using Lock.Scope scope = Gate.EnterScope();
+        return Find(key) is { } session && id <= session.HighestRequest && !session.Requests.ContainsKey(id);
+    }
+
+    /// <summary>Changes when a session loses a request or is restored; 0 if this replica lacks the session.</summary>
+    internal long ReleaseVersion(SessionKey key)
+    {
+        using Lock.Scope scope = Gate.EnterScope();
+        return Find(key)?.ReleaseVersion ?? 0;
+    }
 
     internal int LongestLeaseMs()
     {
@@ -183,6 +195,9 @@ internal sealed class LockTable
         }
     }
 
+    private SessionRecord? Find(SessionKey key) =>
+        _sessions.TryGetValue(key.Id, out SessionRecord? session) && session.Key == key ? session : null;
+
     private IEnumerable<RequestRecord> AllRequests() => Sessions.SelectMany(static session => session.Requests.Values);
 
     private LockReply Open(SessionKey key, int leaseMs)
@@ -199,6 +214,7 @@ internal sealed class LockTable
     private void Add(SessionRecord session)
     {
         _sessions[session.Key.Id] = session;
+        session.ReleaseVersion = ++_lastReleaseVersion;
         _recordsDigest ^= session.Digest;
         _sessionOpened?.SetResult(true);
         _sessionOpened = null;
@@ -315,6 +331,7 @@ internal sealed class LockTable
             }
 
             request.Session.Requests.Remove(request.Id);
+            request.Session.ReleaseVersion = ++_lastReleaseVersion;
             _recordsDigest ^= request.Digest;
             Requests--;
         }

@@ -30,18 +30,8 @@ internal static class WireWriter
     }
 
     /// <summary>Writes an unsigned LEB128 number.</summary>
-    internal static void WriteVarint(this IBufferWriter<byte> writer, ulong value)
-    {
-        Span<byte> target = writer.GetSpan(VarintBytesMax);
-        int length = 0;
-        for (; value >= 0x80; value >>= 7)
-        {
-            target[length++] = (byte)((value & 0x7F) | 0x80);
-        }
-
-        target[length++] = (byte)value;
-        writer.Advance(length);
-    }
+    internal static void WriteVarint(this IBufferWriter<byte> writer, ulong value) =>
+        writer.Advance(PutVarint(writer.GetSpan(VarintBytesMax), value));
 
     /// <summary>Writes a length or a number of items.</summary>
     internal static void WriteCount(this IBufferWriter<byte> writer, int count) => writer.WriteVarint((ulong)count);
@@ -70,5 +60,26 @@ internal static class WireWriter
         {
             write(writer, items[i]);
         }
+    }
+
+    /// <summary>Like <see cref="WriteBytes"/>, for a caller that has reserved the space.</summary>
+    /// <returns>The number of bytes written.</returns>
+    internal static int PutBytes(Span<byte> target, ReadOnlySpan<byte> bytes)
+    {
+        int length = PutVarint(target, (ulong)bytes.Length);
+        bytes.CopyTo(target[length..]);
+        return length + bytes.Length;
+    }
+
+    private static int PutVarint(Span<byte> target, ulong value)
+    {
+        int length = 0;
+        for (; value >= 0x80; value >>= 7)
+        {
+            target[length++] = (byte)((value & 0x7F) | 0x80);
+        }
+
+        target[length++] = (byte)value;
+        return length;
     }
 }

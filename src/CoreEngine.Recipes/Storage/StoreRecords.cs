@@ -34,7 +34,11 @@ internal readonly record struct RequestId(StoreKey Anchor, ulong Timestamp, ulon
 }
 
 /// <summary>A key with its value. A null value is a deletion.</summary>
-internal readonly record struct KeyWrite(StoreKey Key, byte[]? Value);
+internal readonly record struct KeyWrite(StoreKey Key, byte[]? Value)
+{
+    /// <summary>Includes two lengths of up to five bytes, and a flag.</summary>
+    internal int WireBytesMax => Key.Length + (Value?.Length ?? 0) + 11;
+}
 
 /// <summary>The condition that no key of the range has a version after <paramref name="Since"/>.</summary>
 internal readonly record struct RangeCheck(KeyRange Range, ulong Since);

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Storage;
@@ -104,6 +105,7 @@ internal sealed record StoreReply(StoreStatus Status)
         writer.WriteVarint(Timestamp);
         writer.WriteVarint(ValidFrom);
         writer.WriteEntry(Entry);
+        ReserveForItems(writer);
         writer.WriteList(Items, StoreWire.WriteKeyWrite);
         writer.WriteBool(Next.HasValue);
         if (Next is { } next)
@@ -113,5 +115,14 @@ internal sealed record StoreReply(StoreStatus Status)
 
         writer.WriteList(Locks, StoreWire.WriteLock);
         writer.WriteList(Decisions, StoreWire.WriteDecision);
+    }
+
+    /// <summary>A buffer that doubled its way to a full page would end on the large object heap.</summary>
+    private void ReserveForItems(IBufferWriter<byte> writer)
+    {
+        if (Items.Count > 1)
+        {
+            _ = writer.GetSpan(Items.Sum(static item => item.WireBytesMax) + (Next?.Length ?? 0));
+        }
     }
 }

@@ -1,3 +1,4 @@
+using System;
 using System.Buffers;
 using CoreEngine.Recipes.Encoding;
 
@@ -61,8 +62,10 @@ internal static class StoreWire
 
     internal static void WriteKeyWrite(this IBufferWriter<byte> writer, KeyWrite write)
     {
-        writer.WriteKey(write.Key);
-        writer.WriteValue(write.Value);
+        Span<byte> target = writer.GetSpan(write.WireBytesMax);
+        int length = WireWriter.PutBytes(target, write.Key.Span);
+        target[length++] = write.Value is null ? (byte)0 : (byte)1;
+        writer.Advance(length + (write.Value is null ? 0 : WireWriter.PutBytes(target[length..], write.Value)));
     }
 
     internal static KeyWrite ReadKeyWrite(this ref WireReader reader) => new(reader.ReadKey(), reader.ReadValue());

@@ -55,8 +55,10 @@ public sealed class MeterTests
         "coreengine.proposals",
         "coreengine.proposals.unknown",
         "coreengine.queue.bytes",
+        "coreengine.queue.wait",
         "coreengine.quorum.silence",
         "coreengine.quorum.silence.duration",
+        "coreengine.read.age",
         "coreengine.read.duration",
         "coreengine.read.rounds",
         "coreengine.reads.degraded",
@@ -69,7 +71,9 @@ public sealed class MeterTests
         "coreengine.shard.busy",
         "coreengine.snapshot.bytes.captured",
         "coreengine.snapshot.bytes.written",
+        "coreengine.trim.age",
         "coreengine.undecided",
+        "coreengine.undecided.age",
         "coreengine.view_changes",
     ];
 

@@ -48,6 +48,9 @@ internal sealed partial class SegmentedLog
     /// <summary>Segments that were deleted or recycled since opening.</summary>
     internal ulong SegmentsDropped { get; private set; }
 
+    /// <summary>The <see cref="Now"/> at which that last happened; 0 if it has not.</summary>
+    internal long DroppedNs { get; private set; }
+
     /// <summary>Bytes between the oldest record and the newest, page tags not counted.</summary>
     internal ulong HeldBytes => StagedEnd - _segments.Oldest.Base;
 
@@ -118,6 +121,7 @@ internal sealed partial class SegmentedLog
                 DropCursors();
                 _segments.DropBelow(_trimTo.Sequence, _dropped);
                 SegmentsDropped += (ulong)_dropped.Count;
+                DroppedNs = Now;
                 _index.DropBelow(_trimTo.Base);
                 _trimStep = TrimStep.Files;
                 DeleteOrRecycleFiles();

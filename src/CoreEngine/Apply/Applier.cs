@@ -93,6 +93,12 @@ internal sealed partial class Applier(
 
     internal long StallDeadline => _stall.Deadline;
 
+    /// <summary>Any thread, as an estimate.</summary>
+    internal bool HasQueries => _queries?.Items.Count > 0;
+
+    /// <summary>The first query with a worker whose caller still waits.</summary>
+    internal IReadRequest? HeldQuery => _queries?.FirstAwaited(IsStalled);
+
     /// <summary>Applies and queries what it can now. Returns true if it did work or has more to do.</summary>
     internal bool Step()
     {

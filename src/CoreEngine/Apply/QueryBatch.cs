@@ -15,6 +15,10 @@ internal sealed class QueryBatch(GroupContext group, ReadScheduler reads)
 
     internal List<ReadyRead> Items { get; } = [];
 
+    /// <param name="isStalled">All but the running query were abandoned.</param>
+    internal IReadRequest? FirstAwaited(bool isStalled) =>
+        (isStalled ? Volatile.Read(ref _running) : 0) is >= 0 and var at && at < Items.Count ? Items[at].Request : null;
+
     /// <summary>On the state machine's thread.</summary>
     internal void Run()
     {

@@ -18,6 +18,12 @@ internal readonly record struct ProgressSample(
     CoreProgress Core,
     long CommitWaitsSinceNs = 0)
 {
+    /// <summary>Since when the driver's oldest proposal has waited; long.MaxValue for none.</summary>
+    internal long ProposalSinceNs { get; init; } = long.MaxValue;
+
+    /// <summary>Since when the oldest dequeued read has waited; long.MaxValue for none.</summary>
+    internal long ReadSinceNs { get; init; } = long.MaxValue;
+
     /// <summary>The sample that follows this one.</summary>
     internal ProgressSample Next(
         long nowNs, in FrontierValues before, GroupContext group, uint leader, long queueHeldSinceNs, bool hasWork)

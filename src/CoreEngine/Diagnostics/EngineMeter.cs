@@ -53,6 +53,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         AddCalls();
         AddGroups();
         AddShard();
+        AddWaits();
         AddPaths();
         _ = _meter.CreateObservableGauge(
             "coreengine.ring.fallback",
@@ -60,6 +61,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "1",
             "1 where io_uring was wanted and is not used, of disk and network; the log says why.");
     }
+
+    internal Meter Meter => _meter;
 
     internal GroupRuntime[] Groups => _groups;
 
@@ -232,6 +235,18 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         Gauge("coreengine.log.in_flight", "{write}", "Writes in flight.", () => _loop.Shard.Log.InFlight);
         Gauge("coreengine.log.full", "1", "1 if the disk has no space for another segment.",
             () => _loop.Shard.IsLogFull ? 1 : 0);
+    }
+
+    private void AddWaits()
+    {
+        var waits = new WaitTimes(_loop);
+        Age("coreengine.queue.wait", "Wait of the oldest queued proposal.", () => waits.Queued(_groups));
+        Age("coreengine.undecided.age", "Age of the oldest dequeued proposal.", () => waits.Undecided(_groups));
+        Age("coreengine.read.age", "Age of the oldest waiting read.", () => waits.Read(_groups));
+        Age("coreengine.trim.age", "Time since the log last freed a segment, or was opened.", waits.Trim);
+
+        void Age(string name, string description, Func<long> sinceNs) => _meter.CreateObservableGauge(
+            name, () => new Measurement<double>(waits.SecondsSince(sinceNs()), _tags), "s", description);
     }
 
     private void AddPaths()

@@ -56,7 +56,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     public bool HasWork => _group.QueueHeldSince != 0 && Obstacle.Code == RefusalCode.None && Batches.HasCapacity;
 
-    public bool DelaysClose => Writes.IsHolding || (Batches.HasWaiters && Links.HasQuorum);
+    public bool DelaysClose => Writes.IsHolding || (AwaitsCommit && Links.HasQuorum);
 
     public bool RotatesLeaders => _group.Options.Byzantine!.RoundsPerLeader > 0;
 
@@ -272,7 +272,9 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         return last;
     }
 
-    public bool AwaitsCommit => Batches.HasWaiters;
+    public bool AwaitsCommit => Batches.OldestAwaited is not null;
+
+    public long ProposalWaitsSinceNs => Batches.OldestAwaited?.SinceNs ?? long.MaxValue;
 
     public string? ExplainRole(in CoreStatus before) =>
         _group.Core.Status.Term != before.Term && Consensus.Core.FollowsTimeout ? "a quorum timed out the last term"

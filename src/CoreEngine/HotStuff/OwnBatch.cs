@@ -42,6 +42,9 @@ internal sealed class OwnBatch
 
     internal long CreatedNs { get; set; }
 
+    /// <summary>Since when its first proposal has waited, in the queue too.</summary>
+    internal long SinceNs { get; set; }
+
     /// <summary>The bytes of the open batches when it was created, including its own.</summary>
     internal int Backlog { get; set; }
 

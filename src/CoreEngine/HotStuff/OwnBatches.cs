@@ -50,7 +50,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     internal ReadOnlySpan<OwnBatch> Withdrawable =>
         _withdrawal is null ? CollectionsMarshal.AsSpan(_open)[.._submitted] : [];
 
-    internal bool HasWaiters => _open.Exists(static batch => batch.Waiters.Count > 0);
+    internal OwnBatch? OldestAwaited => _open.Find(static batch => batch.Waiters.Count > 0);
 
     /// <summary>How long a proposal may wait for a batch and still commit within its timeout.</summary>
     internal long PatienceNs => AdmissionWindow.PatienceFor(
@@ -90,6 +90,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     {
         OwnBatch batch = _free.TryPop(out OwnBatch? free) ? free : new OwnBatch();
         (batch.Number, batch.Deadline, batch.CreatedNs) = (++LastCreated, group.Proposals.HeadDeadline, loop.Shard.Now);
+        batch.SinceNs = group.Proposals.HeadSinceNs;
         batch.Body.Clear();
         ulong flag = _isGroupNew ? CommandBatch.NewHistoryFlag : 0;
         CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number | flag, approval);

@@ -287,6 +287,8 @@ internal sealed class GroupRuntime : IGroupControl
         FrontierValues frontiers = Frontiers.Values;
         ProgressSample sample = View.Sample.Next(
             _loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince, Driver.AwaitsCommit);
+        long readNs = long.Min(Reads.OldestSinceNs, Reads.ArrivalOf(Applier.HeldQuery));
+        sample = sample with { ProposalSinceNs = Driver.ProposalWaitsSinceNs, ReadSinceNs = readNs };
         _lastFrontiers = frontiers;
         BootstrapWait.Log(_loop.Shard, Context, View.Sample, sample);
         CommitWait.Log(Context, status, View.Sample, sample);

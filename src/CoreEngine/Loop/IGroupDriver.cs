@@ -45,6 +45,10 @@ internal interface IGroupDriver : IApplyObserver
     /// <summary>This replica has work that waits for a commit.</summary>
     bool AwaitsCommit { get; }
 
+    /// <summary>Since when it has kept a proposal that is in no log yet; long.MaxValue for none. Monotonic ns.
+    /// </summary>
+    long ProposalWaitsSinceNs => long.MaxValue;
+
     /// <summary>Copies of corrupt entries are not durable yet.</summary>
     bool IsRewriting { get; }
 

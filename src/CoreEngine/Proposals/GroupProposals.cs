@@ -61,8 +61,10 @@ internal sealed class GroupProposals
     internal long BatchDeadline { get; set; }
 
     /// <summary>When the next proposals to leave time out. Monotonic nanoseconds.</summary>
-    internal long HeadDeadline => BatchDeadline != 0 ? BatchDeadline
-        : (QueuedSinceNs == 0 ? Shard.Now : QueuedSinceNs) + Shard.ProposalTimeoutNs;
+    internal long HeadDeadline => BatchDeadline != 0 ? BatchDeadline : HeadSinceNs + Shard.ProposalTimeoutNs;
+
+    /// <summary>Since when the next proposals to leave have waited. Monotonic nanoseconds.</summary>
+    internal long HeadSinceNs => QueuedSinceNs == 0 ? Shard.Now : QueuedSinceNs;
 
     /// <summary>The group is listed in <see cref="ProposingGroups"/>, which alone sets this.</summary>
     internal bool IsProposing { get; set; }
@@ -102,6 +104,7 @@ internal sealed class GroupProposals
 
         (Order ??= new(this, Context.Core.Status.Term)).Begin(source);
         Untrack(source);
+        source.Details.SinceNs = source.Stage == ProposalStage.Queued ? HeadSinceNs : source.Details.SinceNs;
         source.Stage = ProposalStage.Queued;
         source.Details.Deadline = HeadDeadline;
         source.Retry?.Attempts += 1;

@@ -69,6 +69,21 @@ internal sealed class PendingEntries
     /// <summary>The number of undecided fast-path proposals.</summary>
     internal int Undecided { get; private set; }
 
+    /// <summary>Any thread, as an estimate: when the oldest fast-path proposal times out; null for none.</summary>
+    internal long? FindFirstDeadline()
+    {
+        (PendingEntry[] ring, long head) = (_ring, _head);
+        for (long i = head; i < long.Min(_tail, head + ring.Length) && Undecided > 0; i++)
+        {
+            if (ring[(int)(i & (ring.Length - 1))] is { IsOpen: true } entry)
+            {
+                return entry.Deadline;
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>Prefetches the oldest entry.</summary>
     internal void PrefetchHead()
     {

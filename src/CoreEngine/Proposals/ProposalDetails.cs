@@ -20,6 +20,9 @@ internal sealed class ProposalDetails
     /// <summary>When the proposal times out. Monotonic nanoseconds.</summary>
     internal long Deadline { get; set; }
 
+    /// <summary>Since when its caller has waited, over all attempts. Monotonic nanoseconds.</summary>
+    internal long SinceNs { get; set; }
+
     /// <summary>The sequence number of the frame that last forwarded it.</summary>
     internal ulong ForwardedIn { get; set; }
 

@@ -22,6 +22,19 @@ internal sealed class UndecidedProposals
     /// <summary>Counts the proposals in this list that are in this replica's own log.</summary>
     internal int TrackedInLog { get; set; }
 
+    /// <summary>Any thread, as an estimate: since when the oldest has waited; long.MaxValue for none.</summary>
+    internal long FindOldestNs()
+    {
+        // Remote callers bring their own deadlines, so the first is not always the oldest.
+        (long sinceNs, ProposalSource? source) = (long.MaxValue, First);
+        for (int left = Count; left > 0 && source is not null; left--, source = source.Details.Later)
+        {
+            sinceNs = long.Min(sinceNs, source.Details.SinceNs);
+        }
+
+        return sinceNs;
+    }
+
     internal void Add(ProposalSource source)
     {
         ProposalSource? earlier = _added?.Details.Deadline == source.Details.Deadline

@@ -18,6 +18,8 @@ internal sealed class IndexedReads
 
     internal int Count => _waiting.Count;
 
+    internal IReadRequest? Oldest => _waiting.Count > 0 ? _waiting[0].Request : null;
+
     /// <summary>When the next read times out. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
 

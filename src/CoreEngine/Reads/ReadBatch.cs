@@ -1,3 +1,4 @@
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using CoreEngine.Context;
 using CoreEngine.Model;
@@ -74,6 +75,8 @@ internal sealed class ReadBatch
     internal bool IsPerKey { get; set; }
 
     internal int Count { get; private set; }
+
+    internal IReadRequest? First => _first;
 
     internal bool IsGranted => Refusal.Code == RefusalCode.None;
 
@@ -166,6 +169,26 @@ internal sealed class ReadBatch
         Count--;
         return true;
     }
+}
+
+/// <summary>Searches the batches in flight, which are in the order of their creation.</summary>
+internal static class ReadBatches
+{
+    internal static ReadBatch? WithId(this List<ReadBatch> batches, ulong id)
+    {
+        foreach (ReadBatch batch in batches)
+        {
+            if (batch.Id == id)
+            {
+                return batch;
+            }
+        }
+
+        return null;
+    }
+
+    internal static IReadRequest? FirstRead(this List<ReadBatch> batches) =>
+        batches.Find(static batch => batch.Count > 0)?.First;
 }
 
 /// <summary>A read that can run now.</summary>

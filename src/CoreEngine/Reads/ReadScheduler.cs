@@ -69,6 +69,11 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
+    /// <summary>When the oldest read here arrived; long.MaxValue for none. Those in the backlog came later.</summary>
+    internal long OldestSinceNs => IsEmpty ? long.MaxValue : long.Min(
+        ArrivalOf(_batches.FirstRead()),
+        long.Min(ArrivalOf(_indexed?.Oldest), ArrivalOf(_now.Count > 0 ? _now[0].Request : null)));
+
     // Created on first use: most groups of a large shard serve no reads.
     private StaleReads Stale => field ??= new(group);
 
@@ -121,6 +126,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             return deadlineNs;
         }
     }
+
+    /// <summary>When a read was dequeued; long.MaxValue for null. Monotonic nanoseconds.</summary>
+    internal long ArrivalOf(IReadRequest? read) =>
+        read is null ? long.MaxValue : read.DeadlineNs - TimeoutOf(read.Level);
 
     /// <summary>Dequeues reads into batches. Returns true if there were any.</summary>
     internal bool Drain()
@@ -177,7 +186,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     {
         foreach (ref readonly ReadOutcome outcome in group.Outputs.Reads)
         {
-            ReadBatch? batch = Find(outcome.ReadId);
+            ReadBatch? batch = _batches.WithId(outcome.ReadId);
             if (batch is null || TryHoldAgain(batch, outcome.Refusal.Code))
             {
                 continue;
@@ -472,19 +481,6 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         batch.IsPerKey = true;
-    }
-
-    private ReadBatch? Find(ulong id)
-    {
-        foreach (ReadBatch batch in _batches)
-        {
-            if (batch.Id == id)
-            {
-                return batch;
-            }
-        }
-
-        return null;
     }
 
     private ReadBatch Open(ReadClass kind, long nowNs) => OpenBatches[(int)kind] ??= Make(kind, nowNs);

@@ -30,9 +30,10 @@ internal sealed class ChainIndex
         _ = Seek(range.Start.Span);
         for ((int leaf, int slot) = _at; leaf < _leaves.Count; (leaf, slot) = (leaf + 1, 0))
         {
+            bool isLast = leaf + 1 == _leaves.Count || KeyRange.CompareEnds(range.End, _leaves[leaf + 1].Start) < 0;
             for (List<VersionChain> chains = _leaves[leaf].Chains; slot < chains.Count; slot++)
             {
-                if (range.End is { } end && chains[slot].Key >= end)
+                if (isLast && range.End is { } end && chains[slot].Key >= end)
                 {
                     yield break;
                 }

@@ -7,6 +7,7 @@ namespace CoreEngine.Recipes.Storage;
 internal static class StoreQueries
 {
     private const int ItemOverheadBytes = 8;
+    private const int InitialItemsMax = 256;
 
     // With the longest keys, this many fit in one reply.
     private const int AbandonedLocksMax = 8;
@@ -85,7 +86,7 @@ internal static class StoreQueries
 
     private static StoreReply ReadPage(VersionTable versions, KeyRange range, ulong timestamp, int limit)
     {
-        var items = new List<KeyWrite>(1);
+        var items = new List<KeyWrite>(range.IsSingleKey ? 1 : int.Min(limit, InitialItemsMax));
         (int examined, int bytes, ulong validFrom, StoreKey? next) = (0, 0, 0, default);
         foreach (VersionChain chain in versions.Chains.In(range))
         {

@@ -48,7 +48,7 @@ internal static class MultiKeyReads
             {
                 ReadPage page = await accept(call, batch, read).ConfigureAwait(false);
                 rest.AddRange(batch.Where(key => !page.Range.Contains(key)));
-                foreach ((StoreKey key, byte[] value) in page.Pairs)
+                foreach ((StoreKey key, byte[] value) in page.ToPairs())
                 {
                     found.Add(key, value);
                 }

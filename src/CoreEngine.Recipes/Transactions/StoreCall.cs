@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -83,11 +84,19 @@ internal sealed class StoreCall(
             : SmallReplyBytes;
         for (bool isRepeat = false; ; isRepeat = true)
         {
+            ArrayBufferWriter<byte>? page =
+                request is { Operation: StoreOperation.Read, Limit: > 1 } ? PageBuffers.Rent() : null;
             ValueTask<GroupReply> attempt = request.IsQuery
-                ? router.QueryAsync(group, bytes, cancellationToken)
+                ? router.SendAsync(
+                    new(CallKind.Query, group, DataCommands.Storage(bytes.Span)) { Reply = page }, cancellationToken)
                 : router.ProposeAsync(group, bytes, replyBytes, cancellationToken);
             GroupReply reply = await EndInTimeAsync(attempt, late: new(GroupOutcome.Unknown)).ConfigureAwait(false);
             StoreReply? decoded = Receive(reply);
+            if (page is not null && decoded is not null)
+            {
+                PageBuffers.Return(page);
+            }
+
             if (isRepeat || decoded?.Status != StoreStatus.ClockSkew)
             {
                 return (reply.Outcome, decoded);

@@ -99,7 +99,7 @@ internal sealed class StoreClient
             rest = next.After(page.Range);
             if (page.Items.Count > 0)
             {
-                return new ScanPage([.. page.Pairs], rest);
+                return new ScanPage(page.ToPairs(), rest);
             }
         }
 

@@ -18,8 +18,17 @@ internal readonly record struct ReadPage(KeyRange Range, IReadOnlyList<KeyWrite>
 
     internal byte[]? FirstValue => Items.Count == 0 ? null : Items[0].Value;
 
-    internal IEnumerable<KeyValuePair<StoreKey, byte[]>> Pairs =>
-        Items.Select(static item => KeyValuePair.Create(item.Key, item.Value!));
+    internal KeyValuePair<StoreKey, byte[]>[] ToPairs()
+    {
+        var pairs = new KeyValuePair<StoreKey, byte[]>[Items.Count];
+        for (int i = 0; i < pairs.Length; i++)
+        {
+            (StoreKey key, byte[]? value) = Items[i];
+            pairs[i] = new(key, value!);
+        }
+
+        return pairs;
+    }
 }
 
 /// <summary>Reads at a timestamp, past other transactions' intents and groups whose clock is behind.</summary>

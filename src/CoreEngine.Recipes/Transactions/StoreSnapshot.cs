@@ -72,7 +72,7 @@ public sealed class StoreSnapshot : IAsyncDisposable
         for (KeyRange? rest = range; limit > 0 && rest is { IsEmpty: false } next;)
         {
             ReadPage page = await ReadAsync(next, limit, cancellationToken).ConfigureAwait(false);
-            foreach (KeyValuePair<StoreKey, byte[]> item in page.Pairs)
+            foreach (KeyValuePair<StoreKey, byte[]> item in page.ToPairs())
             {
                 yield return item;
             }

@@ -233,7 +233,7 @@ public sealed class Transaction
             ReadPage page = await ReadAsync(range, limit, cancellationToken).ConfigureAwait(false);
             KeyValuePair<StoreKey, byte[]>[] items =
             [
-                .. page.Pairs.Where(item => !own.ContainsKey(item.Key))
+                .. page.ToPairs().Where(item => !own.ContainsKey(item.Key))
                     .Concat(own.Where(write => write.Value is not null && page.Range.Contains(write.Key))
                         .Select(static write => KeyValuePair.Create(write.Key, write.Value.AsSpan().ToArray())))
                     .OrderBy(static item => item.Key)

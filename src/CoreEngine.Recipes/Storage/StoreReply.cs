@@ -1,7 +1,6 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
-using System.Linq;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Storage;
@@ -90,7 +89,7 @@ internal sealed record StoreReply(StoreStatus Status)
             Timestamp = reader.ReadTimestamp(),
             ValidFrom = reader.ReadTimestamp(),
             Entry = reader.ReadEntry(),
-            Items = reader.ReadList(StoreLimits.PageKeysMax, StoreWire.ReadKeyWrite),
+            Items = reader.ReadList(StoreLimits.PageKeysMax, static (ref item) => item.ReadKeyWrite()),
             Next = reader.ReadBool() ? reader.ReadKey() : default(StoreKey?),
             Locks = reader.ReadList(int.MaxValue, StoreWire.ReadLock),
             Decisions = reader.ReadList(int.MaxValue, StoreWire.ReadDecision),
@@ -105,8 +104,7 @@ internal sealed record StoreReply(StoreStatus Status)
         writer.WriteVarint(Timestamp);
         writer.WriteVarint(ValidFrom);
         writer.WriteEntry(Entry);
-        ReserveForItems(writer);
-        writer.WriteList(Items, StoreWire.WriteKeyWrite);
+        writer.WriteKeyWrites(Items, laterBytes: Next?.Length ?? 0);
         writer.WriteBool(Next.HasValue);
         if (Next is { } next)
         {
@@ -115,14 +113,5 @@ internal sealed record StoreReply(StoreStatus Status)
 
         writer.WriteList(Locks, StoreWire.WriteLock);
         writer.WriteList(Decisions, StoreWire.WriteDecision);
-    }
-
-    /// <summary>A buffer that doubled its way to a full page would end on the large object heap.</summary>
-    private void ReserveForItems(IBufferWriter<byte> writer)
-    {
-        if (Items.Count > 1)
-        {
-            _ = writer.GetSpan(Items.Sum(static item => item.WireBytesMax) + (Next?.Length ?? 0));
-        }
     }
 }

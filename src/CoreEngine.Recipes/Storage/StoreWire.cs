@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Storage;
@@ -60,12 +61,30 @@ internal static class StoreWire
     internal static byte[]? ReadValue(this ref WireReader reader) =>
         reader.ReadBool() ? reader.ReadBytes(StoreLimits.ValueBytesMax).ToArray() : null;
 
-    internal static void WriteKeyWrite(this IBufferWriter<byte> writer, KeyWrite write)
+    internal static void WriteKeyWrite(this IBufferWriter<byte> writer, KeyWrite write) =>
+        writer.Advance(PutKeyWrite(writer.GetSpan(write.WireBytesMax), write));
+
+    /// <summary>Writes a list in one piece: a buffer that doubled its way to a full page would end on the large object
+    /// heap.</summary>
+    /// <param name="writer">The buffer.</param>
+    /// <param name="writes">The list.</param>
+    /// <param name="laterBytes">Space to reserve for the fields that follow.</param>
+    internal static void WriteKeyWrites(this IBufferWriter<byte> writer, IReadOnlyList<KeyWrite> writes, int laterBytes)
     {
-        Span<byte> target = writer.GetSpan(write.WireBytesMax);
-        int length = WireWriter.PutBytes(target, write.Key.Span);
-        target[length++] = write.Value is null ? (byte)0 : (byte)1;
-        writer.Advance(length + (write.Value is null ? 0 : WireWriter.PutBytes(target[length..], write.Value)));
+        (int count, int bytes, int length) = (writes.Count, laterBytes, 0);
+        for (int i = 0; i < count; i++)
+        {
+            bytes += writes[i].WireBytesMax;
+        }
+
+        writer.WriteCount(count);
+        Span<byte> target = writer.GetSpan(bytes);
+        for (int i = 0; i < count; i++)
+        {
+            length += PutKeyWrite(target[length..], writes[i]);
+        }
+
+        writer.Advance(length);
     }
 
     internal static KeyWrite ReadKeyWrite(this ref WireReader reader) => new(reader.ReadKey(), reader.ReadValue());
@@ -144,4 +163,11 @@ internal static class StoreWire
         reader.ReadEntry(),
         reader.ReadList(StoreLimits.ParticipantsMax, ReadEntry),
         reader.ReadBool() ? reader.ReadRange() : null);
+
+    private static int PutKeyWrite(Span<byte> target, KeyWrite write)
+    {
+        int length = WireWriter.PutBytes(target, write.Key.Span);
+        target[length++] = write.Value is null ? (byte)0 : (byte)1;
+        return length + (write.Value is null ? 0 : WireWriter.PutBytes(target[length..], write.Value));
+    }
 }

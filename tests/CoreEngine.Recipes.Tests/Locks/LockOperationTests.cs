@@ -28,6 +28,9 @@ public sealed class LockOperationTests
         Assert.Equal(LockRefusal.ForeignToken, await cluster[3].ForceReleaseAsync("a", 0));
         CancellationToken lost = stuck.HandleLostToken;
 
+        // The session has checked its new handles, and now looks only after a change.
+        await Ambient.Delay(200);
+
         Assert.Equal(LockRefusal.None, await cluster[3].ForceReleaseAsync("a", stuck.FencingToken));
 
         LockHandle next = await waiting;

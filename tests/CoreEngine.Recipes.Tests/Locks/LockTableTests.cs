@@ -52,6 +52,23 @@ public sealed class LockTableTests
     }
 
     [Fact]
+    public void The_release_version_changes_only_with_the_sessions_releases_and_with_a_restore()
+    {
+        (SessionKey key, SessionKey other) = (Open(), Open());
+        Acquire(key, 1);
+        long held = _table.ReleaseVersion(key);
+        Apply(new(LockOperation.Renew, key));
+        Acquire(other, 1, "b");
+        Apply(new(LockOperation.Release, other, 1));
+        Assert.Equal(held, _table.ReleaseVersion(key));
+
+        Apply(new(LockOperation.Release, key, 1));
+        long released = _table.ReleaseVersion(key);
+        _table.Restore(_table.Capture().Span);
+        Assert.Distinct([held, released, _table.ReleaseVersion(key)]);
+    }
+
+    [Fact]
     public void A_late_copy_of_a_request_acquires_nothing()
     {
         (SessionKey key, SessionKey other) = (Open(), Open());

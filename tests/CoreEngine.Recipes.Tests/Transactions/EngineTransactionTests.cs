@@ -52,6 +52,31 @@ public sealed class EngineTransactionTests
         await CloseAsync(stores);
     }
 
+    [Fact]
+    public async Task Concurrent_scans_that_reuse_buffers_return_their_own_pages()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(3);
+        ShardedStore[] stores = await OpenAsync(cluster);
+        AssertCommitted(await stores[0].RunTransactionAsync(static transaction =>
+        {
+            Array.ForEach([.. Enumerable.Range(0, 900)], at => transaction.Put($"{at:D3}", Bytes(at)));
+            return default;
+        }));
+
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(caller => Task.Run(async () =>
+        {
+            for (int first = caller; first < 600; first += 8)
+            {
+                int count = 2 + (first % 290);
+                ScanPage page = await stores[caller % 3].ScanAsync(new($"{first:D3}", $"{first + count:D3}"), 1000);
+                Assert.Equal(Enumerable.Range(first, count).Select(Value), page.Items.Select(static it => it.Value));
+            }
+        })));
+        await CloseAsync(stores);
+
+        static byte[] Value(int at) => Bytes(at);
+    }
+
     private static Task<ShardedStore[]> OpenAsync(InMemoryCluster cluster) => Task.WhenAll(
         Enumerable.Range(1, 3).Select(replica => ShardedStore.OpenAsync(cluster[(uint)replica], "bank", Options)));
 

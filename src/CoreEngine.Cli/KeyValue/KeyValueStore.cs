@@ -88,10 +88,15 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
     /// <summary>A key's value. The bytes are valid until the next command is applied.</summary>
     internal bool TryGet(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
-        int slot = _table.Find(KeyValueHash.Of(key), key, _arena);
+        int slot = Find(key);
         value = slot < 0 ? default : ValueAt(slot);
-        return slot >= 0 && !IsDue(key);
+        return slot >= 0;
     }
+
+    /// <summary>A key's slot, or -1 if it is absent or due. Valid until the next command is applied.</summary>
+    internal int Find(ReadOnlySpan<byte> key) => IsDue(key) ? -1 : _table.Find(KeyValueHash.Of(key), key, _arena);
+
+    internal ReadOnlySpan<byte> ValueAt(int slot) => _arena.Value(_table.At(slot).Address, _table.At(slot).ValueLength);
 
     /// <inheritdoc cref="KeyTable.Prefetch"/>
     internal void Prefetch(ReadOnlySpan<ulong> hashes) => _table.Prefetch(hashes, _arena);
@@ -394,9 +399,6 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
             _table.Relocate(block.Hash, block.Address, _arena.Move(in block));
         }
     }
-
-    private ReadOnlySpan<byte> ValueAt(int slot) =>
-        _arena.Value(_table.At(slot).Address, _table.At(slot).ValueLength);
 
     private void Fold(ulong word) => Digest = KeyValueHash.Mix(Digest, word);
 }

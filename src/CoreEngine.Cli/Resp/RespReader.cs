@@ -1,5 +1,4 @@
 using System;
-using System.Buffers;
 using System.Buffers.Text;
 using CoreEngine.Model;
 
@@ -25,10 +24,9 @@ internal enum RespReadStatus
 
 /// <summary>Reads the commands of one connection: RESP2 arrays of bulk strings, and inline commands.</summary>
 /// <remarks>
-/// Looks at each byte once and keeps what a command needs in its own buffer, so input may end anywhere, and all that is
-/// read is consumed: a pipe never holds more than one read. Oversized input is skipped without buffering. No input
-/// makes it throw. Allocates nothing per command once its buffers have their size. Not thread-safe: one reader per
-/// connection.
+/// Keeps what a command needs in its own buffer, so input may end anywhere, and all that is read is consumed: a pipe
+/// never holds more than one read. Oversized input is skipped without buffering. No input makes it throw. Allocates
+/// nothing per command once its buffers have their size. Not thread-safe: one reader per connection.
 /// </remarks>
 internal sealed class RespReader(RespLimits limits) : IDisposable
 {
@@ -98,22 +96,11 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
 
     /// <summary>Reads up to the end of the next command.</summary>
     /// <param name="input">The received bytes. On return, the unconsumed remainder.</param>
-    internal RespReadStatus Read(ref ReadOnlySequence<byte> input)
+    internal RespReadStatus Read(ref ReadOnlyMemory<byte> input)
     {
-        var status = RespReadStatus.NeedMore;
-        long consumed = 0;
-        foreach (ReadOnlyMemory<byte> segment in input)
-        {
-            ReadOnlySpan<byte> span = segment.Span;
-            status = Read(ref span);
-            consumed += segment.Length - span.Length;
-            if (status != RespReadStatus.NeedMore)
-            {
-                break;
-            }
-        }
-
-        input = input.Slice(consumed);
+        ReadOnlySpan<byte> rest = input.Span;
+        RespReadStatus status = Read(ref rest);
+        input = input[^rest.Length..];
         return status;
     }
 
@@ -130,6 +117,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
                     _arguments.Clear(KeptBytesMax);
                     _isSkipping = false;
                     _stage = input[0] == (byte)'*' ? Stage.Count : Stage.Inline;
+                    status = TakeWhole(ref input);
                     break;
                 case Stage.Count:
                 case Stage.Header:
@@ -156,6 +144,54 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
 
     /// <summary>Returns the buffers to the pool.</summary>
     public void Dispose() => _arguments.Dispose();
+
+    /// <summary>At a command's start: takes its arguments as far as they are complete, valid and within the limits.
+    /// The stages, which are several times slower, continue from there and report all problems.</summary>
+    private RespReadStatus TakeWhole(ref ReadOnlySpan<byte> input)
+    {
+        int start = ShortHeader(input, (byte)'*', out int count);
+        if (start == 0 || count == 0 || count > limits.ArgumentsMax)
+        {
+            return RespReadStatus.NeedMore;
+        }
+
+        ReadOnlySpan<byte> rest = input[start..];
+        for (; count > 0; count--)
+        {
+            start = ShortHeader(rest, (byte)'$', out int length);
+            if (start == 0 || length > int.Min(limits.BulkBytesMax, limits.CommandBytesMax - _arguments.Bytes)
+                || !IsLineEnd(rest, start + length))
+            {
+                break;
+            }
+
+            _arguments.Begin();
+            _arguments.Extend(rest.Slice(start, length));
+            rest = rest[(start + length + 2)..];
+        }
+
+        input = rest;
+        _argumentsLeft = count;
+        _stage = count > 0 ? Stage.Header : Stage.Start;
+        return count > 0 ? RespReadStatus.NeedMore : RespReadStatus.Command;
+    }
+
+    /// <summary>Reads a line of this type that has one to six digits.</summary>
+    /// <returns>The line's length, or 0 if the input starts with anything else.</returns>
+    private static int ShortHeader(ReadOnlySpan<byte> input, byte type, out int number)
+    {
+        (int at, int sum) = (1, 0);
+        for (; at < input.Length && at <= 6 && char.IsAsciiDigit((char)input[at]); at++)
+        {
+            sum = (sum * 10) + input[at] - '0';
+        }
+
+        number = sum;
+        return at > 1 && input[0] == type && IsLineEnd(input, at) ? at + 2 : 0;
+    }
+
+    private static bool IsLineEnd(ReadOnlySpan<byte> input, int at) =>
+        at + 1 < input.Length && input[at] == (byte)'\r' && input[at + 1] == (byte)'\n';
 
     private RespReadStatus TakeLine(ref ReadOnlySpan<byte> input)
     {

@@ -11,6 +11,9 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
     /// <summary>Bytes of a type, a 64-bit number and a line end.</summary>
     private const int NumberLineBytesMax = 1 + 20 + 2;
 
+    /// <summary>The most that is asked of the buffer at once for encoded replies. Each part costs a send.</summary>
+    private const int PartBytesMax = 64 * 1024;
+
     internal bool IsResp3 { get; init; }
 
     /// <summary>A writer of the same protocol version for another buffer.</summary>
@@ -21,7 +24,16 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
         Line(error.IsEmpty ? (byte)'+' : (byte)'-', error.IsEmpty ? "OK"u8 : error);
 
     /// <summary>Writes replies that another writer has encoded.</summary>
-    internal void Encoded(ReadOnlySpan<byte> replies) => output.Write(replies);
+    internal void Encoded(ReadOnlySpan<byte> replies)
+    {
+        while (!replies.IsEmpty)
+        {
+            int length = int.Min(replies.Length, PartBytesMax);
+            replies[..length].CopyTo(output.GetSpan(length));
+            output.Advance(length);
+            replies = replies[length..];
+        }
+    }
 
     /// <summary>Writes <c>+text</c>. Control characters become spaces.</summary>
     internal void SimpleString(ReadOnlySpan<byte> text) => Line((byte)'+', text);
@@ -48,7 +60,17 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
     /// <summary>Writes a bulk string: any bytes.</summary>
     internal void Bulk(ReadOnlySpan<byte> bytes)
     {
-        NumberLine((byte)'$', bytes.Length);
+        Span<byte> target = output.GetSpan(NumberLineBytesMax);
+        int start = WriteNumberLine(target, (byte)'$', bytes.Length);
+        if (target.Length - start - 2 >= bytes.Length)
+        {
+            bytes.CopyTo(target[start..]);
+            "\r\n"u8.CopyTo(target[(start + bytes.Length)..]);
+            output.Advance(start + bytes.Length + 2);
+            return;
+        }
+
+        output.Advance(start);
         output.Write(bytes);
         output.Write("\r\n"u8);
     }
@@ -70,13 +92,15 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
         output.Advance(text.Length + 3);
     }
 
-    private void NumberLine(byte type, long number)
+    private void NumberLine(byte type, long number) =>
+        output.Advance(WriteNumberLine(output.GetSpan(NumberLineBytesMax), type, number));
+
+    private static int WriteNumberLine(Span<byte> target, byte type, long number)
     {
-        Span<byte> target = output.GetSpan(NumberLineBytesMax);
         target[0] = type;
         bool isWritten = Utf8Formatter.TryFormat(number, target[1..], out int digits);
         Invariant.Holds(isWritten);
         "\r\n"u8.CopyTo(target[(1 + digits)..]);
-        output.Advance(digits + 3);
+        return digits + 3;
     }
 }

@@ -25,7 +25,7 @@ internal sealed class ClientPipe(LoopSocket socket, ClientLogin login, ServerSta
     private const ConfigureAwaitOptions IgnoreTimeout =
         ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
 
-    /// <summary>A client that is reading unblocks the send within this time, and so costs no _memory.</summary>
+    /// <summary>A client that is reading unblocks the send within this time, and so costs no memory.</summary>
     private static readonly TimeSpan ReadAheadDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly MemoryBudget _memory = server.Memory;
@@ -86,9 +86,9 @@ internal sealed class ClientPipe(LoopSocket socket, ClientLogin login, ServerSta
 
     /// <summary>Returns the next bytes, which are valid until the next call: at most one chunk in a round.</summary>
     /// <returns>False if the caller must await the wake-up and try again.</returns>
-    internal bool TryRead(out ReadOnlySequence<byte> input)
+    internal bool TryRead(out ReadOnlyMemory<byte> input)
     {
-        input = ReadOnlySequence<byte>.Empty;
+        input = default;
         bool isReady = Poll();
         IsWaitingForClient = !isReady;
         if (!isReady)

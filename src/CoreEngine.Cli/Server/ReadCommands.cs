@@ -20,6 +20,9 @@ internal sealed class ReadCommands
     private int[] _ends = new int[16];
     private int _keyCount;
 
+    /// <summary>The store's slots for the keys of the MGET that is being answered.</summary>
+    private int[] _slots = [];
+
     internal int Count { get; private set; }
 
     internal int KeyBytes => _keys.WrittenCount;
@@ -119,10 +122,16 @@ internal sealed class ReadCommands
 
     private bool TryGetMany(KeyValueStore store, in Entry entry, RespWriter output, in Room room, out long bytes)
     {
+        if (_slots.Length < entry.KeyCount)
+        {
+            _slots = new int[_ends.Length];
+        }
+
         bytes = 0;
         for (int i = 0; i < entry.KeyCount; i++)
         {
-            bytes += store.TryGet(Key(entry.FirstKey + i), out ReadOnlySpan<byte> value) ? value.Length : 0;
+            _slots[i] = store.Find(Key(entry.FirstKey + i));
+            bytes += _slots[i] < 0 ? 0 : store.ValueAt(_slots[i]).Length;
         }
 
         if (bytes > ServerLimits.MultiGetBytesMax)
@@ -137,11 +146,11 @@ internal sealed class ReadCommands
         }
 
         output.Array(entry.KeyCount);
-        for (int i = 0; i < entry.KeyCount; i++)
+        foreach (int slot in _slots.AsSpan(0, entry.KeyCount))
         {
-            if (store.TryGet(Key(entry.FirstKey + i), out ReadOnlySpan<byte> value))
+            if (slot >= 0)
             {
-                output.Bulk(value);
+                output.Bulk(store.ValueAt(slot));
             }
             else
             {

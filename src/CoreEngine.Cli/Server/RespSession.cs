@@ -1,5 +1,4 @@
 using System;
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Net.Sockets;
@@ -157,7 +156,7 @@ internal sealed class RespSession : IDisposable
     {
         while (!_isEnding)
         {
-            ReadOnlySequence<byte> input;
+            ReadOnlyMemory<byte> input;
             while (!_pipe.TryRead(out input))
             {
                 await _wakeup;
@@ -200,7 +199,7 @@ internal sealed class RespSession : IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask TakeAllAsync(ReadOnlySequence<byte> input)
+    private async ValueTask TakeAllAsync(ReadOnlyMemory<byte> input)
     {
         _late.Begin(input.Length);
         for (int taken = 1; !_isEnding && !_pipe.IsOverrun; taken++)

@@ -5,6 +5,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text;
 using CoreEngine.Cli.Resp;
 using Xunit;
@@ -60,23 +61,25 @@ public sealed class RespReaderTests
     }
 
     [Fact]
-    public void ASequenceOfSegments_GivesTheSameCommandsAndConsumesNoMore()
+    public void ChunksOfAnySize_GiveTheSameCommandsAndAreConsumed()
     {
         byte[] bytes = Encoding.Latin1.GetBytes(Pipeline);
         for (int size = 1; size < bytes.Length; size += 3)
         {
-            ReadOnlySequence<byte> input = Segments.Cut(bytes, size);
             using var reader = new RespReader(Small);
             var found = new List<string>();
-            RespReadStatus status = reader.Read(ref input);
-            while (status != RespReadStatus.NeedMore)
+            foreach (byte[] chunk in bytes.Chunk(size))
             {
-                found.Add(Show(reader, status));
-                status = reader.Read(ref input);
+                ReadOnlyMemory<byte> input = chunk;
+                while (reader.Read(ref input) is not RespReadStatus.NeedMore and var status)
+                {
+                    found.Add(Show(reader, status));
+                }
+
+                Assert.True(input.IsEmpty);
             }
 
             Assert.Equal(PipelineExpected, found);
-            Assert.True(input.IsEmpty);
         }
     }
 
@@ -213,6 +216,20 @@ public sealed class RespReaderTests
     }
 
     [Fact]
+    public void APipelineWithAWrongByte_IsReadWholeAsItIsByteByByte()
+    {
+        for (int at = 0; at < Pipeline.Length; at++)
+        {
+            foreach (byte wrong in "*$-019\r\n x"u8)
+            {
+                byte[] bytes = Encoding.Latin1.GetBytes(Pipeline);
+                bytes[at] = wrong;
+                Assert.Equal(ReadAll(Small, [.. bytes.Chunk(1)]), ReadAll(Small, bytes));
+            }
+        }
+    }
+
+    [Fact]
     public void ReadingCommands_AllocatesNothing()
     {
         using var reader = new RespReader(new RespLimits());
@@ -223,7 +240,7 @@ public sealed class RespReaderTests
             stream.Write("get k\r\n"u8);
         }
 
-        ReadOnlySequence<byte> input = Segments.Cut(stream.WrittenSpan.ToArray(), 4096);
+        byte[][] input = [.. stream.WrittenSpan.ToArray().Chunk(4096)];
         Assert.Equal(200, Drain(reader, input));
         Assert.Equal(200, Drain(reader, input));
         int count = 0;
@@ -231,12 +248,16 @@ public sealed class RespReaderTests
         Assert.Equal(200, count);
     }
 
-    private static int Drain(RespReader reader, ReadOnlySequence<byte> input)
+    private static int Drain(RespReader reader, byte[][] chunks)
     {
         int count = 0;
-        while (reader.Read(ref input) == RespReadStatus.Command)
+        foreach (byte[] chunk in chunks)
         {
-            count++;
+            ReadOnlyMemory<byte> input = chunk;
+            while (reader.Read(ref input) == RespReadStatus.Command)
+            {
+                count++;
+            }
         }
 
         return count;

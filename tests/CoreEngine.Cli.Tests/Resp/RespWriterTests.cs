@@ -28,6 +28,18 @@ public sealed class RespWriterTests
     }
 
     [Fact]
+    public void ABulkString_HasItsBytesWhereverTheBufferEnds()
+    {
+        for (int length = 0; length < 80; length++)
+        {
+            var output = new ArrayBufferWriter<byte>(64);
+            string value = new('v', length);
+            new RespWriter(output).Bulk(Encoding.ASCII.GetBytes(value));
+            Assert.Equal($"${length}\r\n{value}\r\n", Encoding.ASCII.GetString(output.WrittenSpan));
+        }
+    }
+
+    [Fact]
     public void ALine_CannotBeBrokenByItsText()
     {
         var output = new ArrayBufferWriter<byte>();

@@ -11,7 +11,7 @@ namespace CoreEngine.Clients.Calling;
 /// <summary>Writes one method's arguments so that the replica's release reads them whole. Thread-safe.</summary>
 internal sealed class MethodFit<T>(string name, CodecFormat<T> format)
 {
-    private readonly ISerializer<T> _whole = format.Strict(CommandReaders.Any);
+    private readonly ISerializer<T> _whole = format.Strict(CommandReaders.Any with { Spelling = Spelling.Compact });
     private volatile Reader? _last;
 
     /// <summary>Writes them at once, because the caller may change them when its call returns.</summary>
@@ -50,7 +50,8 @@ internal sealed class MethodFit<T>(string name, CodecFormat<T> format)
         byte[] shape = service.Shapes.TryGetValue(name, out ByteString? theirs) ? theirs.ToByteArray() : format.Shape;
         return shape.AsSpan().SequenceEqual(format.Shape)
             ? new(service, null, null)
-            : new(service, format.Strict(new([], [(replica, shape)])), EnumNumbers.FindChange(format.Structure, shape));
+            : new(service, format.Strict(new([], [(replica, shape)]) { Spelling = Spelling.Compact }),
+                EnumNumbers.FindChange(format.Structure, shape));
     }
 
     /// <param name="Fitted">Null if the replica has the same arguments, or lacks the method.</param>

@@ -288,6 +288,11 @@ internal sealed class SessionStage
             decision = Table.Take(original);
         }
 
+        if (decision.Verdict == SessionVerdict.Differs && Rewritten?.Respelled(seen, entry) is { } respelled)
+        {
+            decision = Table.Take(respelled);
+        }
+
         if (_count == _results.Length)
         {
             Array.Resize(ref _results, int.Max(64, _count * 2));

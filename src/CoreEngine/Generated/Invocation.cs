@@ -41,6 +41,10 @@ internal interface ICommand : ICase
     /// <summary>Begins after the discriminator, or on the first token if the command has no name.</summary>
     Invocation Read(ref Utf8JsonReader reader, JsonUse use);
 
+    /// <summary>Reads the whole call, or nothing if it does not begin as this command writes it.</summary>
+    /// <returns>False in the second case. Otherwise the call is null if it needs its tokens read.</returns>
+    bool TryRead(ref QuickReader reader, out Invocation? call);
+
     Shape Describe(ShapeTable shapes);
 }
 
@@ -60,6 +64,20 @@ internal sealed class CommandsCodec(List<ICommand> commands) : Codec<Invocation>
             "The command has no $type. If a JSON context wrote it, add [StoredAs(\"\")] to its method.");
     }
 
+    internal override bool TryRead(ref QuickReader reader, out Invocation value)
+    {
+        foreach (ICommand command in commands)
+        {
+            if (command.TryRead(ref reader, out Invocation? call))
+            {
+                value = call!;
+                return call is not null;
+            }
+        }
+
+        return base.TryRead(ref reader, out value);
+    }
+
     internal override Shape Describe(ShapeTable shapes, bool allowsNull)
     {
         Shape shape = Unnamed?.Describe(shapes) ?? new(Shape.Object) { IsNullable = true };
@@ -75,6 +93,9 @@ internal sealed class CommandsCodec(List<ICommand> commands) : Codec<Invocation>
 /// <summary>The calls of one method.</summary>
 internal sealed class CallCodec<T>(string name, ObjectCodec<T> arguments) : Codec<T>
 {
+    private readonly byte[] _head = System.Text.Encoding.UTF8.GetBytes(
+        $"\"{Discriminator.Name}\":\"{JsonEncodedText.Encode(name)}\"");
+
     internal override void Write(JsonSink sink, T value) => arguments.Write(sink, value, name);
 
     internal override T Read(ref Utf8JsonReader reader, JsonUse use) => TryEnter(ref reader)
@@ -84,6 +105,19 @@ internal sealed class CallCodec<T>(string name, ObjectCodec<T> arguments) : Code
     internal override T Copy(T value, int depth) => arguments.Copy(value, depth);
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) => arguments.Describe(shapes);
+
+    /// <summary>Moves behind the method's name, or else not at all.</summary>
+    internal bool TryEnter(ref QuickReader reader)
+    {
+        QuickReader ahead = reader;
+        bool isOwn = name is not "" && ahead.TryEnter('{') && ahead.TryTake(_head) && arguments.IsRegular;
+        reader = isOwn ? ahead : reader;
+        return isOwn;
+    }
+
+    /// <summary>Begins behind the method's name.</summary>
+    internal bool TryReadArguments(ref QuickReader reader, out T value) =>
+        arguments.TryReadFields(ref reader, isFirst: false, out value);
 
     /// <inheritdoc cref="ICommand.Read"/>
     internal T ReadArguments(ref Utf8JsonReader reader, JsonUse use) =>

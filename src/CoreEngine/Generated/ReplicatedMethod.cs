@@ -117,6 +117,13 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
 
     Invocation ICommand.Read(ref Utf8JsonReader reader, JsonUse use) => Bind(_calls.ReadArguments(ref reader, use));
 
+    bool ICommand.TryRead(ref QuickReader reader, out Invocation? call)
+    {
+        bool isOwn = _calls.TryEnter(ref reader);
+        call = isOwn && _calls.TryReadArguments(ref reader, out TArguments arguments) ? Bind(arguments) : null;
+        return isOwn;
+    }
+
     Shape ICommand.Describe(ShapeTable shapes) => _calls.Describe(shapes);
 
     ValueTask<CommandResult<byte[]>> INamedMethod.ProposeAsync(

@@ -59,7 +59,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         runtime.DelaysStop = _resting is null ? null : () => _resting.DelaysStop(Announcement);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = _skipped.LastIndex;
-        (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
+        (_applier.Releases, _applier.Sessions.Rewritten) = (this, new(machine, Gate.Respell));
         _applier.Stages = _applier.Stages.With(this);
         if (group.Options.Replaces is { } faulted)
         {

@@ -265,7 +265,15 @@ internal sealed class ReleaseNegotiation(
         _rows?.WantedVersion = int.Min(ledger.Version, _commonVersion);
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
-            new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]));
+            new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))])
+            {
+                // Neither 0.6.0 nor an application's own serializer would match a retry in another spelling, and a
+                // client compares a proof with its own bytes.
+                Spelling = ledger.Secret is not null && group.Options.Keys is null
+                    && Array.TrueForAll(known, static member => member.Release.Shape is not [])
+                    ? Spelling.Preferred
+                    : Spelling.Former,
+            });
     }
 
     /// <summary>A member may have stopped since the last attempt, to be rolled back, so each announces itself again.

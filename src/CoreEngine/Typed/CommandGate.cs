@@ -51,6 +51,10 @@ internal abstract class CommandGate(int waitingMax)
     /// <summary>Returns what to propose: the bytes, the form that all members read, or <see cref="Invalid"/>.</summary>
     internal abstract ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, out Refusal refusal);
 
+    /// <summary>Returns a command that this replica would write in one spelling of strings, in the other.</summary>
+    /// <returns>Null for any other bytes.</returns>
+    internal abstract byte[]? Respell(ReadOnlySpan<byte> command);
+
     /// <summary>Runs a call once the gate opens, or passes it the reason why it cannot run.</summary>
     internal void Defer(GroupContext group, Action<Refusal> call)
     {
@@ -125,6 +129,8 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 {
     private volatile ISerializer<T> _writer = StrictOf(lenient, CommandReaders.Any);
 
+    private volatile Lazy<ISerializer<T>[]>? _spellings;
+
     /// <summary>A member runs a release whose commands differ.</summary>
     private volatile bool _hasOtherReaders;
 
@@ -134,8 +140,9 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     /// <summary>Whether a full memory budget refuses a command.</summary>
     internal Predicate<T>? MayGrow { get; init; }
 
-    /// <summary>Reads a command whole, or throws.</summary>
-    internal ISerializer<T> Reader { get; } = StrictOf(lenient, CommandReaders.Any);
+    /// <summary>Reads a command whole, or throws. It writes the shorter spelling, for a call that waits.</summary>
+    internal ISerializer<T> Reader { get; } =
+        StrictOf(lenient, CommandReaders.Any with { Spelling = Spelling.Preferred });
 
     /// <summary>The same for the next command of the log, which it reads as its writer meant it.</summary>
     internal ISerializer<T> LogReader => _formerReader ?? Reader;
@@ -145,6 +152,10 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     internal override void SetReaders(CommandReaders readers)
     {
         _writer = StrictOf(lenient, readers);
+        _spellings = lenient is ICommandFormat<T> format
+            ? new(() => Array.ConvertAll(
+                [Spelling.Former, Spelling.Compact], it => format.Strict(readers with { Spelling = it })))
+            : null;
         _hasOtherReaders = Shape is not []
             && readers.Members.Any(member => member.Shape is not [] && !member.Shape.AsSpan().SequenceEqual(Shape));
     }
@@ -175,6 +186,30 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 
         warn("a proposal cannot be read back, so it will be rejected", error);
         return Invalid;
+    }
+
+    internal override byte[]? Respell(ReadOnlySpan<byte> command)
+    {
+        if (_spellings is not { } spellings || TryRead(Reader, command, out T read) is not null)
+        {
+            return null;
+        }
+
+        (ArrayBufferWriter<byte> one, ArrayBufferWriter<byte> other) = (new(), new());
+        try
+        {
+            spellings.Value[0].Serialize(read, one);
+            spellings.Value[1].Serialize(read, other);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // A member cannot read it, or the application's getter throws. So this replica would not write it.
+            return null;
+        }
+
+        return command.SequenceEqual(one.WrittenSpan) ? other.WrittenSpan.ToArray()
+            : command.SequenceEqual(other.WrittenSpan) ? one.WrittenSpan.ToArray()
+            : null;
     }
 
     /// <returns>What the serializer threw, or null.</returns>

@@ -30,6 +30,18 @@ internal sealed record CommandReaders(byte[] Baseline, IReadOnlyList<(uint Repli
 
     /// <summary>The shape of the release that wrote the commands to be read, or empty for this one.</summary>
     internal byte[] Writer { get; init; } = [];
+
+    internal Spelling Spelling { get; init; }
+}
+
+/// <summary>How a command's strings are escaped. See <see cref="Codecs.JsonSink.IsCompact"/>.</summary>
+internal enum Spelling
+{
+    Former,
+    Compact,
+
+    /// <summary>Compact, unless the class promises the bytes of a JSON context.</summary>
+    Preferred,
 }
 
 /// <summary>A command cannot be proposed. The message names the member and the remedy.</summary>

@@ -30,6 +30,12 @@ internal static class Immutability
     internal static bool IsProven<T>(T value) =>
         value?.GetType() is { } type && type.IsValueType == typeof(T).IsValueType && IsImmutable(type, []);
 
+    /// <summary>For the instances of this type, but not those of a subclass.</summary>
+    internal static bool IsProvenExactly(Type type) => IsImmutable(type, []);
+
+    /// <summary>For whatever a variable of this type can hold.</summary>
+    internal static bool IsProvenAlways(Type type) => IsAlwaysImmutable(type, []);
+
     private static bool IsImmutable(Type type, HashSet<Type> seen)
     {
         if (type.IsPrimitive || type.IsEnum)

@@ -36,6 +36,28 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
             throw new JsonException($"The call has {bytes.Length} bytes, and the limit is {Limits.EntryBytesMax}.");
         }
 
+        return TryReadQuickly(bytes, use, out T value) ? value : ReadTokens(bytes, use);
+    }
+
+    /// <returns>False if only <see cref="ReadTokens"/> can judge the bytes.</returns>
+    internal bool TryReadQuickly(ReadOnlySpan<byte> bytes, JsonUse use, out T value)
+    {
+        var reader = new QuickReader(bytes, use);
+        try
+        {
+            return TryRead(ref reader, out value) && reader.IsAtEnd;
+        }
+        catch (Exception error) when (error is JsonException || IsMalformed(error))
+        {
+            // The second reading fails too, and names the member.
+            value = default!;
+            return false;
+        }
+    }
+
+    /// <inheritdoc cref="Read(ReadOnlySpan{byte}, JsonUse)"/>
+    internal T ReadTokens(ReadOnlySpan<byte> bytes, JsonUse use)
+    {
         var reader = new Utf8JsonReader(bytes, new JsonReaderOptions { MaxDepth = JsonSink.DepthMaxOf(use) });
         try
         {
@@ -55,6 +77,13 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
     /// <summary>Begins on the value's first token, and ends on its last.</summary>
     internal abstract T Read(ref Utf8JsonReader reader, JsonUse use);
 
+    /// <summary>Gives the value that the tokens would, or false. The reader is then unusable.</summary>
+    internal virtual bool TryRead(ref QuickReader reader, out T value)
+    {
+        value = reader.ReadTokens(this);
+        return true;
+    }
+
     /// <summary>Returns a value that shares nothing mutable with this one.</summary>
     /// <exception cref="InvalidOperationException">The value could not be written either.</exception>
     internal virtual T Copy(T value, int depth) => value;
@@ -62,6 +91,10 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
     /// <summary>Whether nothing that a value holds can change. In doubt, it can.</summary>
     /// <param name="seen">The codecs that are being asked, which ends the recursion.</param>
     internal virtual bool IsImmutable(HashSet<object> seen) => true;
+
+    /// <summary>Whether every value can stand for its copy, so that it has no field that could change, stored or not.
+    /// </summary>
+    internal bool CanShare() => IsImmutable([]) && Immutability.IsProvenAlways(typeof(T));
 
     /// <summary>Whether the value's JSON is null.</summary>
     internal virtual bool IsNull(T value) => value is null;

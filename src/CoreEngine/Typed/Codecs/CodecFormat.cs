@@ -65,11 +65,13 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
                select (member.Replica, shape, differs),
         ];
         bool names = others.All(static it => it.Item2.Reachable().Keys.Any(part => part.Instances is not []));
+        bool isCompact = Form.Writes is null && (readers.Spelling == Spelling.Compact
+            || (readers.Spelling == Spelling.Preferred && UseBeforeStrictMode != JsonUse.OldCommand));
         return new FunctionFormat<T>(
             (value, writer) =>
             {
                 ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
-                WriteCommand(value, json ?? writer, baseline, peers, others, names);
+                WriteCommand(value, json ?? writer, baseline, peers, others, (names, isCompact));
                 WriteStored(json, writer);
             },
             bytes => Form.ToJson(bytes) is var json && former is not null && json.SequenceEqual(bytes)
@@ -86,7 +88,7 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     {
         _hasKeys ??= Structure.Reachable().Keys.Any(static it => it.Kind is Codecs.Shape.Map or Codecs.Shape.Set);
         ArrayBufferWriter<byte>? unsorted = sorts && _hasKeys.Value ? new() : null;
-        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names) is { } loss)
+        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names, isCompact: names) is { } loss)
         {
             throw new UnserializableException(loss);
         }
@@ -124,13 +126,16 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     /// <param name="peers">The members whose commands have another structure.</param>
     /// <param name="others">Those, and the members that differ only in comparers. True where an unmarked
     /// collection would get another.</param>
-    /// <param name="names">Every member announces static instances, which 0.6.0 never does.</param>
+    /// <param name="style">Whether every member announces static instances, which 0.6.0 never does, and the spelling.
+    /// </param>
     private void WriteCommand(
         T value, IBufferWriter<byte> writer, Shape? baseline, (uint, Shape)[] peers, (uint, Shape, bool)[] others,
-        bool names)
+        (bool Names, bool IsCompact) style)
     {
         ArrayBufferWriter<byte>? whole = baseline is null && others is [] ? null : new();
-        if (JsonSink.Write(whole ?? writer, codec, value, use, out bool hasMarks, namesInstances: names) is { } loss)
+        if (JsonSink.Write(
+            whole ?? writer, codec, value, use, out bool hasMarks, namesInstances: style.Names,
+            isCompact: style.IsCompact) is { } loss)
         {
             throw new CommandRefusedException(new Refusal(RefusalCode.NotSerializable), loss);
         }

@@ -25,6 +25,8 @@ internal sealed class CollectionCodec<T, TItem>(
         + "a static field that the replicated class can use.";
 
     private readonly IEntryCodec? _entry = item as IEntryCodec;
+    private bool? _sharesItems;
+    private bool? _isShared;
 
     /// <summary>Null for a collection without a comparer. Set before the first use.</summary>
     internal CollectionComparers<T, TItem>? Comparers { get; set; }
@@ -89,16 +91,46 @@ internal sealed class CollectionCodec<T, TItem>(
             : throw new JsonException("Two of its items are now equal, so one would be lost.");
     }
 
+    internal override bool TryRead(ref QuickReader reader, out T value)
+    {
+        if (_entry is not null || Comparers is not null || !isOrdered || !reader.TryEnter('['))
+        {
+            return base.TryRead(ref reader, out value);
+        }
+
+        (List<TItem> all, value) = ([], default!);
+        while (!reader.TryLeave(']'))
+        {
+            if ((all.Count > 0 && !reader.TryTake(',')) || !item.TryRead(ref reader, out TItem each))
+            {
+                return false;
+            }
+
+            all.Add(each);
+        }
+
+        value = create(all);
+        return true;
+    }
+
     internal override T Copy(T value, int depth)
     {
-        if (value is null || items(value) is not { } all)
+        if (value is null || (_isShared ??= CanShare()) || items(value) is not { } all)
         {
             return value;
         }
 
         List<TItem> copies = typeof(T).IsInterface || isRestorable(value)
-            ? [.. all.Select(each => item.Copy(each, Deeper(depth)))]
+            ? new(all)
             : throw new InvalidOperationException($"A {typeof(T)} {Changed}");
+        if (!(_sharesItems ??= item.CanShare()))
+        {
+            for (int at = 0; at < copies.Count; at++)
+            {
+                copies[at] = item.Copy(copies[at], Deeper(depth));
+            }
+        }
+
         return Comparers is null ? create(copies) : Comparers.CreateLike(copies, value);
     }
 

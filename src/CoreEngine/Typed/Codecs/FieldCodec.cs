@@ -19,6 +19,9 @@ internal abstract class FieldCodec<TOwner>(string name)
 
     internal JsonEncodedText EncodedName { get; } = JsonEncodedText.Encode(name);
 
+    /// <summary>What is written before the value.</summary>
+    internal byte[] Prefix { get; } = [(byte)'"', .. JsonEncodedText.Encode(name).EncodedUtf8Bytes, .. "\":"u8];
+
     /// <summary>Commands and replies leave a null or a zero out, as a JSON context did.</summary>
     internal bool OmitsDefault { get; set; }
 
@@ -41,6 +44,8 @@ internal abstract class FieldCodec<TOwner>(string name)
     internal abstract void Write(JsonSink sink, TOwner owner);
 
     internal abstract TOwner Read(ref Utf8JsonReader reader, JsonUse use, TOwner owner);
+
+    internal abstract bool TryRead(ref QuickReader reader, ref TOwner owner);
 
     /// <summary>Sets the value that the field has if the JSON lacks it.</summary>
     internal abstract TOwner Initialize(TOwner owner, List<FieldCodec<TOwner>> all);
@@ -105,6 +110,13 @@ internal sealed class FieldCodec<TOwner, T>(
             // Only the innermost field names itself.
             throw new JsonException($"{label} cannot be read: {error.Message}", label, null, null, error);
         }
+    }
+
+    internal override bool TryRead(ref QuickReader reader, ref TOwner owner)
+    {
+        bool isRead = codec.TryRead(ref reader, out T value);
+        owner = isRead ? set(owner, value) : owner;
+        return isRead;
     }
 
     internal override object? ValueIn(TOwner owner) => get(owner);

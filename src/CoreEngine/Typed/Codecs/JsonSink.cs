@@ -38,6 +38,10 @@ internal sealed class JsonSink
     /// <summary>False if a replica of 0.6.0 may read the JSON, which needs the fields of a static instance.</summary>
     internal bool NamesInstances { get; private set; } = true;
 
+    /// <summary>String values have the spelling of <see cref="JsonStrings"/>. Otherwise they have that of 0.6.0, as
+    /// names always do.</summary>
+    internal bool IsCompact { get; private set; }
+
     /// <summary>The member that is being written, for messages.</summary>
     internal string Member { get; set; } = "";
 
@@ -46,15 +50,16 @@ internal sealed class JsonSink
 
     /// <returns>What the JSON lacks, with the remedy, or null.</returns>
     internal static string? Write<T>(
-        IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, bool namesInstances = true) =>
-        Write(output, codec, value, use, out _, namesInstances: namesInstances);
+        IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, bool namesInstances = true,
+        bool isCompact = false) =>
+        Write(output, codec, value, use, out _, namesInstances: namesInstances, isCompact: isCompact);
 
     /// <param name="seen">The mutable objects of other rows, to which those of this one are added.</param>
     /// <exception cref="UnserializableException">The JSON would lack a part.</exception>
     internal static void WriteRow<T>(
         IBufferWriter<byte> output, Codec<T> codec, T value, string label, Dictionary<object, bool> seen)
     {
-        if (Write(output, codec, value, JsonUse.State, out _, row: (label, seen)) is { } loss)
+        if (Write(output, codec, value, JsonUse.State, out _, isCompact: true, row: (label, seen)) is { } loss)
         {
             throw new UnserializableException(loss);
         }
@@ -62,12 +67,14 @@ internal sealed class JsonSink
 
     internal static string? Write<T>(
         IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, out bool hasMarks, bool isSortKey = false,
-        bool namesInstances = true, (string? Label, Dictionary<object, bool>? Seen) row = default)
+        bool namesInstances = true, bool isCompact = false,
+        (string? Label, Dictionary<object, bool>? Seen) row = default)
     {
         JsonSink sink = _unused ?? new();
         _unused = null;
         (sink.Use, sink.Member, sink._loss, sink._seen) = (use, row.Label ?? "The value", null, row.Seen);
         (sink.HasMarks, sink.IsSortKey, sink.NamesInstances) = (false, isSortKey, namesInstances);
+        sink.IsCompact = isCompact;
         sink.Writer.Reset(output);
         codec.Write(sink, value);
         sink.Writer.Flush();

@@ -22,8 +22,11 @@ internal sealed class JsonTree(CancellationToken cancellationToken = default)
     /// <summary>It has hashed a text for which <see cref="Shape.IsUnsettled"/> is true.</summary>
     internal bool IsUnsettled { get; private set; }
 
-    internal static bool HasText(JsonElement value, string? text) =>
-        text is not null && Ascii.Equals(JsonMarshal.GetRawUtf8Value(value), text);
+    /// <param name="text">It has the spelling of 0.6.0, and the value may have the compact one.</param>
+    internal static bool HasText(JsonElement value, string? text) => text is not null
+        && (Ascii.Equals(JsonMarshal.GetRawUtf8Value(value), text)
+            || (JsonStrings.HasCodes(text)
+                && JsonStrings.Normalize(value.GetRawText()) == JsonStrings.Normalize(text)));
 
     /// <summary>Space for a similar text. A writer asks for more than it fills, and a full buffer doubles.</summary>
     internal static int CapacityFor(ReadOnlySpan<byte> json) =>

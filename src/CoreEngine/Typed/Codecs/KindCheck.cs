@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text;
 using System.Text.Json;
 
 namespace CoreEngine.Typed.Codecs;
@@ -218,6 +219,9 @@ internal sealed class KindCheck
     {
         string path = $"${string.Concat(_path.Reverse())}";
         _ = _found.TryAdd(path, ($"{path} {cause}", []));
-        _ = _found[path].Values.Add(JsonTree.Hash(value));
+
+        // A migration changes the spelling of all that it passes on.
+        string text = JsonStrings.Normalize(Encoding.UTF8.GetString(value));
+        _ = _found[path].Values.Add(JsonTree.Hash(Encoding.UTF8.GetBytes(text)));
     }
 }

@@ -17,6 +17,8 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     private const string UnknownSubclass =
         "holds a subclass that the build has not seen. Declare it in the project of its base type.";
 
+    private bool? _isShared;
+
     internal List<FieldCodec<T>> Fields { get; } = [];
 
     /// <summary>Properties that commands have as a JSON context writes them, so that a retry has the same bytes.
@@ -37,6 +39,9 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
 
     /// <summary>Set only for a type with fields from another source generator.</summary>
     internal bool HasWritableField { get; set; }
+
+    /// <summary>Its JSON has only its fields.</summary>
+    internal bool IsRegular => create is not null && Cases.Count == 0 && Computed.Count == 0 && Extension is null;
 
     private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
 
@@ -154,6 +159,38 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         return value;
     }
 
+    internal override bool TryRead(ref QuickReader reader, out T value)
+    {
+        if (Unwrapped is { } only)
+        {
+            value = create!();
+            return only.TryRead(ref reader, ref value);
+        }
+
+        return IsRegular && reader.TryEnter('{')
+            ? TryReadFields(ref reader, isFirst: true, out value)
+            : base.TryRead(ref reader, out value);
+    }
+
+    /// <summary>For an object that <see cref="IsRegular"/>.</summary>
+    /// <param name="isFirst">No discriminator has come before.</param>
+    internal bool TryReadFields(ref QuickReader reader, bool isFirst, out T value)
+    {
+        value = create!();
+        foreach (FieldCodec<T> field in Fields)
+        {
+            if (!(isFirst || reader.TryTake(',')) || !reader.TryTake(field.Prefix)
+                || !field.TryRead(ref reader, ref value))
+            {
+                return false;
+            }
+
+            isFirst = false;
+        }
+
+        return reader.TryLeave('}');
+    }
+
     internal override T Copy(T value, int depth)
     {
         if (value is null)
@@ -165,6 +202,12 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         {
             return (CaseOf(value) ?? throw new InvalidOperationException($"{typeof(T).Name} {UnknownSubclass}"))
                 .Copy(value, depth);
+        }
+
+        // The proof also covers the fields that are not stored.
+        if (_isShared ??= IsImmutable([]) && Immutability.IsProvenExactly(typeof(T)))
+        {
+            return value;
         }
 
         T copy = create!();

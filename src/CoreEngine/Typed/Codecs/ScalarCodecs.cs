@@ -39,6 +39,11 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
         {
             sink.Writer.WriteNullValue();
         }
+        else if (!typeof(T).IsValueType && sink.IsCompact && value is string text)
+        {
+            sink.CheckText(text);
+            JsonStrings.Write(sink.Writer, text);
+        }
         else if (typeof(T) != typeof(byte[]) || value is not byte[] { Length: > 0 } || sink.TryEnter(value))
         {
             _converter.Write(sink.Writer, Storable(sink, value), _options);
@@ -65,6 +70,32 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
         return value;
     }
 
+    internal override bool TryRead(ref QuickReader reader, out T value)
+    {
+        value = default!;
+        if (typeof(T) == typeof(string) && reader.IsAt('"'))
+        {
+            bool isRead = reader.TryString(out string? text);
+            value = (T)(object)text!;
+            return isRead;
+        }
+
+        if ((typeof(T) == typeof(int) || typeof(T) == typeof(long) || typeof(T) == typeof(decimal))
+            && reader.TryNumber(out long digits, out int scale))
+        {
+            value = FromDigits(digits, scale);
+            return scale == 0 || typeof(T) == typeof(decimal);
+        }
+
+        if (typeof(T) == typeof(bool) && reader.IsAt('t') is var isTrue)
+        {
+            value = (T)(object)isTrue;
+            return reader.TryTake(isTrue ? "true"u8 : "false"u8);
+        }
+
+        return (!typeof(T).IsValueType && reader.TryTake("null"u8)) || base.TryRead(ref reader, out value);
+    }
+
     internal override void WriteKey(JsonSink sink, T key) =>
         _converter.WriteAsPropertyName(sink.Writer, Storable(sink, key)!, _options);
 
@@ -86,6 +117,15 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
         shapes.Get(this, Kind, allowsNull, static _ => { });
+
+    /// <exception cref="OverflowException">It does not fit.</exception>
+    private static T FromDigits(long digits, int scale)
+    {
+        long size = long.Abs(digits);
+        return typeof(T) == typeof(int) ? (T)(object)(int)digits
+            : typeof(T) == typeof(long) ? (T)(object)digits
+            : (T)(object)new decimal(unchecked((int)size), (int)(size >> 32), 0, digits < 0, (byte)scale);
+    }
 
     private static T Storable(JsonSink sink, T value)
     {
@@ -170,6 +210,24 @@ internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
     internal override T? Read(ref Utf8JsonReader reader, JsonUse use) =>
         reader.TokenType == JsonTokenType.Null ? null : inner.Read(ref reader, use);
 
+    internal override bool TryRead(ref QuickReader reader, out T? value)
+    {
+        value = null;
+        if (reader.TryTake("null"u8))
+        {
+            return true;
+        }
+
+        // White space may precede a null, which the inner codec could take for a value.
+        if (reader.IsAtSpace || !inner.TryRead(ref reader, out T present))
+        {
+            return false;
+        }
+
+        value = present;
+        return true;
+    }
+
     internal override T? Copy(T? value, int depth) => value is { } present ? inner.Copy(present, depth) : null;
 
     internal override bool IsImmutable(HashSet<object> seen) => inner.IsImmutable(seen);
@@ -210,6 +268,10 @@ internal sealed class NotNullCodec<T>(Codec<T> inner) : Codec<T>
         reader.TokenType == JsonTokenType.Null && use is JsonUse.Command or JsonUse.OldCommand
             ? throw new JsonException("The value is null, but is not declared nullable.")
             : inner.Read(ref reader, use);
+
+    internal override bool TryRead(ref QuickReader reader, out T value) => reader.IsAt('n') || reader.IsAtSpace
+        ? base.TryRead(ref reader, out value)
+        : inner.TryRead(ref reader, out value);
 
     internal override T Copy(T value, int depth) => inner.Copy(value, depth);
 

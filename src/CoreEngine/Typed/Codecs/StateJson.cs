@@ -23,6 +23,15 @@ internal static class StateJson
         return Encoding.UTF8.GetString(text.WrittenSpan);
     }
 
+    /// <param name="text">A result of <see cref="SortedText"/>. It has the spelling of 0.6.0, and a row does not.
+    /// </param>
+    internal static bool HasSortedText(JsonElement value, Shape shape, string? text)
+    {
+        string Normal(string json) => SortedText(JsonElement.Parse(JsonStrings.Normalize(json), JsonTree.Deep), shape);
+        return text is not null && (SortedText(value, shape) == text
+            || (JsonStrings.HasCodes(text) && Normal(value.GetRawText()) == Normal(text)));
+    }
+
     internal static InvalidDataException DoesNotFit(JsonException error) => new(
         $"The snapshot does not fit this release's state at {error.Path ?? "$"}: {error.Message} "
         + (error.Path is null ? WholeState : "")
@@ -255,7 +264,7 @@ internal static class StateJson
         {
             // Without a shape, nothing has recorded an initial value.
             bool isUnused = old is null ? !isKey && new JsonTree().Hash(value, Shape.Any) == 0
-                : old.IsComputed || SortedText(value, old.Shape) == (initial?.GetRawText() ?? old.Initial);
+                : old.IsComputed || HasSortedText(value, old.Shape, initial?.GetRawText() ?? old.Initial);
             if (!isUnused && IsRow)
             {
                 throw new InvalidDataException(

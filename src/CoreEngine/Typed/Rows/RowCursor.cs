@@ -11,20 +11,27 @@ internal sealed class RowCursor(byte[]? from, byte[]? below)
     private readonly ByteBuffer _last = new(32);
     private (RowTree? Tree, long Stamp) _seen;
     private bool _hasEnded;
+    private RowPlace _found;
 
-    internal RowPlace Place { get; private set; }
+    /// <summary>The slots that <see cref="Step"/> has moved since then.</summary>
+    private int _steps;
+
+    internal RowPlace Place => new(_found.Leaf, _found.Slot + _steps);
 
     /// <summary>The part of the range that has been walked.</summary>
     internal (byte[] From, byte[]? Below) Covered => _hasEnded ? (from ?? [], below)
-        : from is null ? (_last.Written.ToArray(), below)
-        : (from, [.. _last.Written, 0]);
+        : from is null ? (Last.ToArray(), below)
+        : (from, [.. Last, 0]);
+
+    private ReadOnlySpan<byte> Last => _steps == 0 ? _last.Written : Place.Key;
 
     /// <param name="orderBytes">The length of the last key without its spelling, which may have changed since.</param>
     internal bool MoveNext(RowTree tree, int orderBytes)
     {
-        Place = _seen.Tree is null ? First(tree)
+        _found = _seen.Tree is null ? First(tree)
             : _seen == (tree, tree.Stamp) ? from is null ? tree.Previous(Place) : tree.Next(Place)
-            : Resume(tree, _last.Written[..orderBytes]);
+            : Resume(tree, Last[..orderBytes]);
+        _steps = 0;
         if (!Place.Exists || (below is not null && Place.Key.SequenceCompareTo(below) >= 0))
         {
             _hasEnded = true;
@@ -36,6 +43,15 @@ internal sealed class RowCursor(byte[]? from, byte[]? below)
         _last.Raw(Place.Key);
         return true;
     }
+
+    /// <summary>How many more rows of the current leaf are in the range.</summary>
+    internal int CountInLeaf() => from is null
+        ? Place.Slot
+        : (below is null ? Place.Leaf!.Count : Place.Leaf!.Search(below, out _)) - Place.Slot - 1;
+
+    /// <summary>Moves to the next of those, in a leaf that cannot change.</summary>
+    /// <returns>Its slot.</returns>
+    internal int Step() => _found.Slot + (_steps += from is null ? -1 : 1);
 
     private RowPlace Resume(RowTree tree, ReadOnlySpan<byte> order)
     {

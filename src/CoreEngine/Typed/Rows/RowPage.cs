@@ -58,6 +58,14 @@ internal sealed class RowPage(long owner, bool isLeaf, byte[] bytes)
 
     internal int Count { get; private set; }
 
+    /// <summary>Any thread: set only in a leaf that no tree changes any more. A copy starts without it.</summary>
+    internal DecodedLeaf? Decoded { get; set; }
+
+    /// <summary>Any thread: about how many rows the scans of queries have decoded since that was last tried.</summary>
+    internal byte Scanned { get; set; }
+
+    internal bool HasLargeRow => Used > BytesMax;
+
     /// <summary>A large row ends up alone in its leaf, so a change to its neighbour does not copy it.</summary>
     internal bool IsOverfull => Count > CountMax || (Used > BytesMax && Count > (Children is null ? 1 : 3));
 

@@ -39,6 +39,9 @@ internal sealed class RowTree
         return new() { Root = Root, Count = Count };
     }
 
+    /// <summary>For a page of this tree: whether it was there at a fork, so that it never changes again.</summary>
+    internal bool IsFrozen(RowPage page) => page.Owner != _owner;
+
     /// <summary>Takes the rows of another tree, or none.</summary>
     internal void Reset(RowTree? rows = null) =>
         (Root, Count, Stamp) = (rows?.Fork().Root, rows?.Count ?? 0, Stamp + 1);

@@ -104,7 +104,7 @@ internal sealed class ShapeFit
 
     private static bool IsInitial(ReadOnlySpan<byte> value, ShapeMember? member) => member?.Initial is { } initial
         && (System.Text.Ascii.Equals(value, initial)
-            || StateJson.SortedText(JsonElement.Parse(value, JsonTree.Deep), member.Shape) == initial);
+            || StateJson.HasSortedText(JsonElement.Parse(value, JsonTree.Deep), member.Shape, initial));
 
     /// <summary>Removes a member with one comma.</summary>
     private static void Blank(Span<byte> copy, int start, int end)

@@ -11,8 +11,8 @@ namespace CoreEngine;
 /// <summary>The rows of a replicated class, in the order of their keys. A command or query costs what it touches.
 /// </summary>
 /// <remarks>Declare it as a read-only field of the class, with an initializer. Each command and query gets its own
-/// copies of the rows, and a command's changes to them are stored if it returns. Use the table only on the thread of
-/// that command or query. Rows may be added and removed during an enumeration.</remarks>
+/// copies of mutable rows, and a command's changes to them are stored if it returns. Use the table only on the thread
+/// of that command or query. Rows may be added and removed during an enumeration.</remarks>
 /// <typeparam name="TKey">A string, integer, decimal, Guid, time or enum, or a tuple or record of these.</typeparam>
 /// <typeparam name="TRow">Any type that a replicated class can store.</typeparam>
 public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictionary<TKey, TRow>
@@ -57,7 +57,17 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
     public IEnumerable<TKey> Keys => Scan([], null, needsRows: false).Select(static it => it.Key);
 
     /// <summary>The rows in ascending order of their keys.</summary>
-    public IEnumerable<TRow> Values => Scan([], null).Select(static it => it.Value);
+    public IEnumerable<TRow> Values
+    {
+        get
+        {
+            var scan = new TableScan<TKey, TRow>(this, new([], null), needsRows: true);
+            while (scan.TryNext(out KeyValuePair<TKey, TRow> pair))
+            {
+                yield return pair.Value;
+            }
+        }
+    }
 
     ICollection<TKey> IDictionary<TKey, TRow>.Keys => Keys.ToList().AsReadOnly();
 
@@ -67,7 +77,7 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
 
     internal TableCodec<TKey, TRow> Codec => _codec!;
 
-    private TableWork<TKey, TRow> Work
+    internal TableWork<TKey, TRow> Work
     {
         get
         {
@@ -189,11 +199,10 @@ public sealed class Table<TKey, TRow> : IDictionary<TKey, TRow>, IReadOnlyDictio
     /// <param name="below">All stored keys are lower. Null for no bound.</param>
     private IEnumerable<KeyValuePair<TKey, TRow>> Scan(byte[]? from, byte[]? below, bool needsRows = true)
     {
-        (RowCursor cursor, TableWork<TKey, TRow> work) = (new(from, below), Work);
-        work.Reads?.AddScan(Codec.Ordinal, cursor, needsRows);
-        for (int orderBytes = 0; cursor.MoveNext(work.Tree!, orderBytes); work = Work)
+        var scan = new TableScan<TKey, TRow>(this, new(from, below), needsRows);
+        while (scan.TryNext(out KeyValuePair<TKey, TRow> pair))
         {
-            yield return work.Read(cursor.Place, needsRows, out orderBytes);
+            yield return pair;
         }
     }
 }

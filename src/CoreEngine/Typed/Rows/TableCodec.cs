@@ -56,9 +56,14 @@ internal sealed class TableCodec<TKey, TRow>(
 
     private readonly string _label = $"A row of the table '{name}'";
     private bool? _mayMerge;
+    private bool? _canShare;
 
     /// <summary>A row that was only read has not changed, and its copies are all alike.</summary>
     internal bool IsImmutable { get; } = rows.IsImmutable([]);
+
+    /// <summary>Queries can share the keys, and the rows that are of no subclass.</summary>
+    internal bool CanShare => _canShare ??= IsImmutable && keys.IsImmutable([])
+        && Immutability.IsProvenExactly(typeof(TKey)) && Immutability.IsProvenExactly(typeof(TRow));
 
     internal override Shape Shape => field ??= rows.Describe(new(JsonUse.State) { IsExact = true });
 
@@ -89,16 +94,11 @@ internal sealed class TableCodec<TKey, TRow>(
     internal override string DescribeKey(ReadOnlySpan<byte> stored)
     {
         var json = new ArrayBufferWriter<byte>();
-        try
-        {
-            JsonSink.WriteRow(json, keys, ReadKey(stored, out _), _label, new(ReferenceEqualityComparer.Instance));
-            return System.Text.Encoding.UTF8.GetString(json.WrittenSpan);
-        }
-        catch (UnserializableException)
-        {
-            // A key may have half a surrogate pair, which JSON cannot.
-            return $"0x{Convert.ToHexString(stored)}";
-        }
+
+        // A key may have half a surrogate pair, which JSON cannot.
+        return JsonSink.Write(json, keys, ReadKey(stored, out _), JsonUse.State) is null
+            ? System.Text.Encoding.UTF8.GetString(json.WrittenSpan)
+            : $"0x{Convert.ToHexString(stored)}";
     }
 
     internal void WriteKey(KeyWriter writer, TKey key)
@@ -130,6 +130,27 @@ internal sealed class TableCodec<TKey, TRow>(
         {
             throw new InvalidDataException($"{_label} does not fit this release: {error.Message}", error);
         }
+    }
+
+    /// <summary>For a table that <see cref="CanShare"/>.</summary>
+    /// <returns>Null if a row is of a subclass, or has another release's shape, whose conversion may fail.</returns>
+    internal KeyValuePair<TKey, TRow>[]? ReadLeaf(RowPage leaf, in TablePlace place)
+    {
+        var pairs = new KeyValuePair<TKey, TRow>[leaf.Count];
+        for (int slot = 0; slot < pairs.Length; slot++)
+        {
+            var reader = new ByteReader(leaf.ValueAt(slot));
+            if (!reader.TryVarint(out ulong shape) || (int)shape != place.Shape
+                || !rows.TryReadQuickly(reader.Rest, JsonUse.State, out TRow row)
+                || (!typeof(TRow).IsValueType && row is not null && row.GetType() != typeof(TRow)))
+            {
+                return null;
+            }
+
+            pairs[slot] = new(ReadKey(leaf.KeyAt(slot), out _), row);
+        }
+
+        return pairs;
     }
 
     /// <param name="seen">The mutable objects in the rows that the command has written so far.</param>

@@ -33,6 +33,9 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
 
     internal RowReads? Reads => transaction.Reads;
 
+    /// <summary>A cheap part of what <see cref="RowTransaction.Open"/> checks.</summary>
+    internal bool IsCurrent(RowTree tree) => Tree == tree && RowTransaction.Current == transaction;
+
     internal bool Contains(TKey key)
     {
         codec.WriteKey(_key, key);
@@ -125,6 +128,37 @@ internal sealed class TableWork<TKey, TRow>(TableCodec<TKey, TRow> codec, RowTra
         return new(key, !needsRow ? default!
             : _touched.Find(place.Key[..orderBytes]) is >= 0 and var at ? _touched[at].Row
             : Load(place, orderBytes));
+    }
+
+    /// <summary>Returns a leaf's rows if queries share them. It decodes them all once scans have decoded twice as
+    /// many, which bounds the waste on a leaf that changes often.</summary>
+    /// <param name="mayAdd">False if it may only find them.</param>
+    internal KeyValuePair<TKey, TRow>[]? Share(RowPage leaf, bool mayAdd)
+    {
+        if (!transaction.IsQuery || !codec.CanShare)
+        {
+            return null;
+        }
+
+        if (leaf.Decoded?.Rows is { } kept)
+        {
+            return (KeyValuePair<TKey, TRow>[])kept;
+        }
+
+        if (!mayAdd || leaf.HasLargeRow || !Tree!.IsFrozen(leaf))
+        {
+            return null;
+        }
+
+        int scanned = leaf.Scanned + 1;
+        leaf.Scanned = scanned > 2 * leaf.Count ? default : (byte)scanned;
+        if (scanned <= 2 * leaf.Count || codec.ReadLeaf(leaf, Place) is not { } rows)
+        {
+            return null;
+        }
+
+        leaf.Decoded = new(rows);
+        return rows;
     }
 
     internal override void Write(ByteBuffer changes)

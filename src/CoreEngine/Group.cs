@@ -17,6 +17,7 @@ using CoreEngine.Model.Modes;
 using CoreEngine.Proposals;
 using CoreEngine.Reads;
 using CoreEngine.Threading;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine;
 
@@ -337,10 +338,18 @@ public sealed partial class Group
                 nameof(query));
         }
 
-        cancellationToken.ThrowIfCancellationRequested();
-        return _runtime.Sessions.Rows is Typed.Rows.RowMachine rows
-            ? Typed.Rows.RowQueries.RunAsync(this, rows, query, argument, level, cancellationToken)
-            : QueryBetweenBatches(query, argument, level, cancellationToken);
+        return Query(query, argument, level, SlowQueries.Lambdas, cancellationToken);
+    }
+
+    /// <param name="slot">See <see cref="SlowQueries"/>.</param>
+    internal ValueTask<QueryResult<TResult>> Query<TMachine, TArgument, TResult>(
+        Func<TMachine, TArgument, TResult> query, TArgument argument, Read level, int slot, CancellationToken token)
+        where TMachine : IStateMachine
+    {
+        token.ThrowIfCancellationRequested();
+        return _runtime.Sessions.Rows is RowMachine rows
+            ? RowQueries.RunAsync(this, rows, query, argument, level, slot, token)
+            : QueryBetweenBatches(query, argument, level, token);
     }
 
     internal ValueTask<QueryResult<TResult>> QueryBetweenBatches<TMachine, TArgument, TResult>(

@@ -76,7 +76,9 @@ public static class TypedGroup
     {
         ArgumentNullException.ThrowIfNull(group);
         ArgumentNullException.ThrowIfNull(query);
-        return QueryAfterMigration(group.Group, query, level, cancellationToken);
+        return MayAwaitMigration(group.Group, level)
+            ? QueryWhenOpenAsync(group.Group, query, level, cancellationToken)
+            : Query(group.Group, query, level, cancellationToken);
     }
 
     internal static ValueTask<CommandResult<TResult>> Propose<TArguments, TResult>(
@@ -105,7 +107,15 @@ public static class TypedGroup
         TArguments copy = method.IsQuery
             ? method.Copy(arguments)
             : throw new ArgumentException($"'{method.Name}' is a command, and not a query.", nameof(method));
-        return QueryAfterMigration(group, (IStateMachine machine) => method.Query(machine, copy), level, token);
+        return MayAwaitMigration(group, level)
+            ? QueryWhenOpenAsync(group, method.BindQuery(copy), level, token)
+            : group.Query(
+                static (IStateMachine machine, (ReplicatedMethod<TArguments, TResult> Method, TArguments Values) it) =>
+                    it.Method.Query(machine, it.Values),
+                (method, copy),
+                level,
+                method.Slot,
+                token);
     }
 
     private static ValueTask<CommandResult<TReply>> Propose<TCommand, TReply>(
@@ -124,12 +134,8 @@ public static class TypedGroup
         : throw new ArgumentException("The session was opened on another group or replica.", nameof(session));
 
     /// <summary>The query may need a migration that a new group is about to run.</summary>
-    private static ValueTask<QueryResult<TResult>> QueryAfterMigration<TMachine, TResult>(
-        Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)
-        where TMachine : IStateMachine =>
-        level.Level == ReadLevel.Linearizable && GroupReleases.Of(group.Runtime) is { MayRaiseVersion: true }
-            ? QueryWhenOpenAsync(group, query, level, cancellationToken)
-            : Query(group, query, level, cancellationToken);
+    private static bool MayAwaitMigration(Group group, in Read level) =>
+        level.Level == ReadLevel.Linearizable && GroupReleases.Of(group.Runtime) is { MayRaiseVersion: true };
 
     private static ValueTask<QueryResult<TResult>> Query<TMachine, TResult>(
         Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)

@@ -27,7 +27,7 @@ internal sealed partial class Applier
     {
         try
         {
-            _queries?.Run();
+            _queries?.Run(mayPostpone: true);
             ReadOnlyMemory<byte> records = _memory!.Copy.AsMemory(0, _copyLength);
             await store.ApplyAsync(records, Sessions, _progress, _memory).ConfigureAwait(false);
             Executed(records.Span);
@@ -58,7 +58,7 @@ internal sealed partial class Applier
         }
 
         // Only the batch's first transaction has the state of the applied index below it.
-        if (ruling == Ruling.Wait && !BlocksQueries && TakeQueries())
+        if (ruling == Ruling.Wait && !BlocksQueries && HasQueries && Queries.Take())
         {
             ruling = held.First == _first && !held.IsPledged ? Ruling.Yield : RefuseQueries();
         }

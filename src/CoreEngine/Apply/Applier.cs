@@ -1,7 +1,6 @@
 using System;
 using System.Threading;
 using CoreEngine.Context;
-using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
@@ -110,11 +109,15 @@ internal sealed partial class Applier(
         if (group.Pause is { } pause)
         {
             _stall.MarkStalled();
-            reads.DrainRefused(pause.Refusal, shard.Completions);
+            Queries.RefuseWaiting(pause.Refusal);
             return Volatile.Read(ref _state) == Done && FinishJob();
         }
 
-        RefuseReadsIfStalled();
+        if (_stall.Tick(isBusy: BlocksQueries) is var hasBegun && IsStalled)
+        {
+            Queries.RefuseStalled(BusyRefusal(), hasBegun);
+        }
+
         if (Snapshots.HoldsApply)
         {
             return Volatile.Read(ref _state) == Done && FinishJob();
@@ -131,7 +134,11 @@ internal sealed partial class Applier(
         && !IsRunning && !Snapshots.HoldsApply;
 
     /// <summary>Queries run before the batch that was taken, so they must not see a version that it raises.</summary>
-    private bool MayQuery => !(IsResuming && HasMore) && _progress.Rise is null;
+    private bool MayQuery => !(IsResuming && HasMore) && _progress.Rise is null && HasQueries;
+
+    private bool HasQueries => !reads.IsEmpty || _queries is { HasPostponed: true };
+
+    private QueryBatch Queries => _queries ??= new(group, reads, Sessions.Rows);
 
     private bool IsHalted => group.Fault is not null || group.Pause is not null;
 
@@ -187,7 +194,7 @@ internal sealed partial class Applier(
 
         try
         {
-            _queries?.Run();
+            _queries?.Run(mayPostpone: true);
             Apply(group.Fault is null ? _memory!.Copy.AsSpan(0, _copyLength) : default);
         }
         catch (Exception error)
@@ -206,6 +213,7 @@ internal sealed partial class Applier(
     /// <summary>A snapshot has replaced the state up to an index.</summary>
     internal void Restored(ulong index)
     {
+        Sessions.Rows?.Serve(null);
         Observer.Restored();
         Sessions.Suppressed.Reset(index);
         Rejected?.Reset(index);
@@ -214,6 +222,7 @@ internal sealed partial class Applier(
 
     private void EndJob()
     {
+        _queries?.CommandsEnded();
         shard.Calls.End(this);
         Volatile.Write(ref _state, Done);
         group.Control.Signal();
@@ -235,27 +244,10 @@ internal sealed partial class Applier(
         }
     }
 
-    private void RefuseReadsIfStalled()
-    {
-        if (_stall.Tick(isBusy: BlocksQueries))
-        {
-            group.Report(LogEvent.ApplicationBlocked, group.WithRunning($"{BusyRefusal()}"));
-
-            // A slow query keeps its own caller waiting, and nobody else.
-            _queries?.Abandon(BusyRefusal(), sparesRunning: true);
-        }
-
-        if (IsStalled)
-        {
-            reads.DrainRefused(BusyRefusal(), shard.Completions);
-        }
-    }
-
-    private bool TakeQueries() => !reads.IsEmpty && reads.TryTakeReady((_queries ??= new(group, reads)).Items);
-
     private bool StepInline()
     {
-        if (group.Frontiers.Applied == group.Frontiers.Committed && !reads.IsWaiting)
+        if (group.Frontiers.Applied == group.Frontiers.Committed && !reads.IsWaiting
+            && _queries is not { HasPostponed: true })
         {
             return false;
         }
@@ -263,7 +255,7 @@ internal sealed partial class Applier(
         group.InlineSince = shard.Now;
         _memory = memory.Rent();
         bool any = ApplyInline();
-        if (!IsHalted && TakeQueries())
+        if (!IsHalted && HasQueries && Queries.Take())
         {
             _queries?.Run();
             _queries?.Resume();
@@ -310,6 +302,7 @@ internal sealed partial class Applier(
         int state = Volatile.Read(ref _state);
         if (state == Running)
         {
+            _queries?.HurryIf(Next <= Last);
             return false;
         }
 
@@ -326,17 +319,23 @@ internal sealed partial class Applier(
             return true;
         }
 
+        return TryStartJob() || any;
+    }
+
+    private bool TryStartJob()
+    {
+        bool hadCommands = _copyLength > 0;
         ReadOnlySpan<byte> records = NextBatch();
         if (IsHalted)
         {
             return true;
         }
 
-        bool queries = MayQuery && TakeQueries();
-        Store?.Prepare((_queries ??= new(group, reads)).Items);
+        bool queries = MayQuery && Queries.TakeBefore(!records.IsEmpty, hadCommands);
+        Store?.Prepare(Queries.Items);
         if (records.IsEmpty && !queries && Store is not { HasWork: true })
         {
-            return any;
+            return false;
         }
 
         _memory = memory.Rent();
@@ -450,6 +449,7 @@ internal sealed partial class Applier(
     private void Finish(ReadOnlySpan<byte> records)
     {
         ulong last = _first + (ulong)_count - 1;
+        Sessions.Rows?.Serve(null);
         group.Core.Applied(last, group.Outputs);
         shard.Counters.Applied += _count;
         Sessions.RecordSuppressed(group.Frontiers.Trimmed);

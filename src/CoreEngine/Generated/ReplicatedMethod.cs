@@ -42,6 +42,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         (_calls, _results) = (new(name, (ObjectCodec<TArguments>)arguments), (Codec<TResult>)result);
         (_commands, _replies) = (new(_calls, JsonUse.Command), new(_results, JsonUse.Reply));
         _replyJson = new(static (json, writer) => writer.Write(json), bytes => _replies.Form.ToJson(bytes).ToArray());
+        Slot = isQuery ? SlowQueries.NextSlot() : SlowQueries.Lambdas;
         BareArguments = new((Codec<TArguments>)arguments, JsonUse.Command);
     }
 
@@ -74,6 +75,9 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     internal bool IsClassAlarm { get; set; }
 
     internal DeclaredRejection[] Rejections => _replies.Rejections;
+
+    /// <summary>Its place in <see cref="SlowQueries"/>.</summary>
+    internal int Slot { get; }
 
     /// <summary>The arguments without the method's name.</summary>
     internal CodecFormat<TArguments> BareArguments { get; }
@@ -150,6 +154,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
 
     /// <summary>On the state machine's thread. Later commands cannot change the copy that it returns.</summary>
     internal TResult Query(object machine, TArguments arguments) => _results.Copy(_run(machine, arguments, default), 0);
+
+    internal Func<IStateMachine, TResult> BindQuery(TArguments arguments) => machine => Query(machine, arguments);
 
     /// <summary>Runs the query, and turns a declared exception into a result.</summary>
     internal async ValueTask<QueryResult<TResult>> QueryOrRejectAsync(

@@ -75,7 +75,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         long.Min(ArrivalOf(_indexed?.Oldest), ArrivalOf(_now.Count > 0 ? _now[0].Request : null)));
 
     // Created on first use: most groups of a large shard serve no reads.
-    private StaleReads Stale => field ??= new(group);
+    internal StaleReads Stale => field ??= new(group);
 
     private long RefreshDueNs => _isRefreshing || _refreshes is null ? long.MaxValue : _refreshes.DueNs;
 
@@ -202,7 +202,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             }
             else if (batch.IsGranted && outcome.Proof.Proof == ReadProof.QuorumBarrier)
             {
-                Stale.Freshness.Record(outcome.Proof, batch.RequestedNs);
+                Stale.Record(outcome.Proof, batch.RequestedNs);
             }
 
             if (batch.Class == ReadClass.Refresh)

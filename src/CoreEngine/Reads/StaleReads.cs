@@ -1,5 +1,7 @@
+using System;
 using System.Collections.Generic;
 using System.Runtime.InteropServices;
+using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -8,10 +10,28 @@ using CoreEngine.Model.Guarantees;
 namespace CoreEngine.Reads;
 
 /// <summary>Decides the reads that depend on the state's age: bounded staleness and fallbacks.</summary>
-/// <remarks>Shard's thread only. Times are monotonic nanoseconds.</remarks>
+/// <remarks>Shard's thread only, unless a member says otherwise. Times are monotonic nanoseconds.</remarks>
 internal sealed class StaleReads(GroupContext group)
 {
+    private const long Unknown = long.MinValue;
+
+    /// <summary>When the applied state was last known to be current.</summary>
+    private long _currentNs = Unknown;
+
     internal FreshnessTracker Freshness { get; } = new(group.Options.Lease?.Clock ?? ClockBound.Default);
+
+    /// <inheritdoc cref="FreshnessTracker.Record"/>
+    internal void Record(in ReadCertificate proof, long requestedNs)
+    {
+        Freshness.Record(proof, requestedNs);
+        _ = TryFind(out _, out _);
+    }
+
+    /// <summary>Any thread: the age of the applied state, if it is known.</summary>
+    internal TimeSpan? KnownAge(long nowNs) =>
+        Volatile.Read(ref _currentNs) is not Unknown and var currentNs && group.ClockFault != ClockFault.Own
+            ? ReadProofs.Span(Freshness.AgeNs(long.Min(currentNs, nowNs), nowNs))
+            : null;
 
     /// <summary>Whether a read needs a quorum round, because the bound on clock rates has proved wrong.</summary>
     internal bool ReliesOnWrongClock(in Read read) => read.Level == ReadLevel.Lease
@@ -89,6 +109,10 @@ internal sealed class StaleReads(GroupContext group)
         return FallBack(read.Request, refusal, nowNs).Point;
     }
 
-    private bool TryFind(out ReadCertificate proof, out long currentNs) =>
-        Freshness.TryFind(group.Frontiers.Applied, out proof, out currentNs) && group.ClockFault != ClockFault.Own;
+    private bool TryFind(out ReadCertificate proof, out long currentNs)
+    {
+        bool isKnown = Freshness.TryFind(group.Frontiers.Applied, out proof, out currentNs);
+        Volatile.Write(ref _currentNs, isKnown ? currentNs : Unknown);
+        return isKnown && group.ClockFault != ClockFault.Own;
+    }
 }

@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Reads;
 
 namespace CoreEngine.Typed.Rows;
 
@@ -18,6 +19,8 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 {
     /// <summary>Larger fields are decoded on a worker.</summary>
     private const int InlineFieldBytesMax = 16 * 1024;
+    private const int IdleQueries = 13;
+    private const int QueryStride = 8;
 
     private readonly RowCheck _check = new(schema, host);
     private RowVersion _rows = new();
@@ -35,8 +38,11 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     /// <summary>The last batch had rows that needed a check, so the next one probably has too.</summary>
     private bool _isChecking;
-    private RowTransaction? _idleQuery;
+
+    /// <summary>Spread over cache lines by thread.</summary>
+    private RowTransaction?[]? _idleQueries;
     private volatile int _version = -1;
+    private volatile ServedRows? _served;
 
     public ulong Position => _rows.Position;
 
@@ -45,6 +51,14 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     /// <summary>Commands from before the first transaction run on every replica. A backlog has a lock, which
     /// its readers hold during scans.</summary>
     public bool NeedsWorker => !HasBegun || HasParts || HasLargeFields || _isChecking || Effects is not null;
+
+    public bool CanServe => HasBegun && _served is null;
+
+    /// <summary>Any thread.</summary>
+    internal ServedRows? Served => _served;
+
+    /// <summary>Any thread.</summary>
+    internal SlowQueries SlowQueries { get; } = new();
 
     /// <summary>Null unless the class has an outbox.</summary>
     internal IRowEffects? Effects { get; init; }
@@ -99,6 +113,8 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     public void WorkerReturned()
     {
     }
+
+    public void Serve(LocalPoint? point) => _served = point is null ? null : new(Capture(), point);
 
     public void Restored(ulong digest) =>
         FormerHash = HasImported ? digest ^ ((IStateMachine)host).StateDigest : 0;
@@ -194,7 +210,9 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
     {
         IRowHost copy = host.Copy(rows.Catalog.Version);
         schema.Fields.Load(schema.FieldsOf(rows), copy);
-        RowTransaction transaction = Interlocked.Exchange(ref _idleQuery, null) ?? new(schema, isQuery: true);
+        ref RowTransaction? idle = ref (_idleQueries ??= new RowTransaction?[IdleQueries * QueryStride])[
+            Environment.CurrentManagedThreadId % IdleQueries * QueryStride];
+        RowTransaction transaction = Interlocked.Exchange(ref idle, null) ?? new(schema, isQuery: true);
         RowTransaction? outer = RowTransaction.Current;
         transaction.Begin(rows);
         RowTransaction.Current = transaction;
@@ -206,7 +224,7 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
         {
             RowTransaction.Current = outer;
             transaction.End(rollsBack: false);
-            Volatile.Write(ref _idleQuery, transaction);
+            Volatile.Write(ref idle, transaction);
         }
     }
 

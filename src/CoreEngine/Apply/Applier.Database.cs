@@ -58,7 +58,7 @@ internal sealed partial class Applier
         }
 
         // Only the batch's first transaction has the state of the applied index below it.
-        if (ruling == Ruling.Wait && !BlocksQueries && HasQueries && Queries.Take())
+        if (ruling == Ruling.Wait && !BlocksQueries && HasReads && Queries.Take())
         {
             ruling = held.First == _first && !held.IsPledged ? Ruling.Yield : RefuseQueries();
         }

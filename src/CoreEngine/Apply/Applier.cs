@@ -134,9 +134,9 @@ internal sealed partial class Applier(
         && !IsRunning && !Snapshots.HoldsApply;
 
     /// <summary>Queries run before the batch that was taken, so they must not see a version that it raises.</summary>
-    private bool MayQuery => !(IsResuming && HasMore) && _progress.Rise is null && HasQueries;
+    private bool MayQuery => !(IsResuming && HasMore) && _progress.Rise is null && HasReads;
 
-    private bool HasQueries => !reads.IsEmpty || _queries is { HasPostponed: true };
+    private bool HasReads => !reads.IsEmpty || _queries is { HasPostponed: true };
 
     private QueryBatch Queries => _queries ??= new(group, reads, Sessions.Rows);
 
@@ -255,7 +255,7 @@ internal sealed partial class Applier(
         group.InlineSince = shard.Now;
         _memory = memory.Rent();
         bool any = ApplyInline();
-        if (!IsHalted && HasQueries && Queries.Take())
+        if (!IsHalted && HasReads && Queries.Take())
         {
             _queries?.Run();
             _queries?.Resume();

@@ -196,6 +196,27 @@ public sealed partial class AbsentMemberTests
         Assert.Equal(500, (await notes[2].Counter("n").ReadAsync()).Value);
     }
 
+    [SimulatedFact]
+    public async Task A_group_that_was_dropped_while_a_disk_was_replaced_heals_when_it_returns()
+    {
+        string[] release = ["a", "b"];
+        await using HostCluster cluster =
+            AutopilotTests.Create(3, host => Array.ForEach(release, it => host.AddGroup<Tally>(it)));
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(cluster.StartAsync));
+        await cluster.UntilAsync(1, "ready", HealthStatus.Healthy);
+        Assert.Equal(1, await cluster.CountAsync(1, "b"));
+        foreach (string[] next in new string[][] { ["a"], ["a", "b"] })
+        {
+            await cluster.StopAsync([2, 3]);
+            await cluster.StopAsync([1], losesDisks: next is ["a"]);
+            release = next;
+            await Task.WhenAll(Enumerable.Range(1, 3).Select(cluster.StartAsync));
+            await cluster.UntilAsync(1, "ready", HealthStatus.Healthy);
+        }
+
+        Assert.Equal(2, await cluster.CountAsync(1, "b"));
+    }
+
     private static async Task ReplaceAsync(HostCluster cluster, int id)
     {
         await cluster.StopAsync([id], losesDisks: true);

@@ -217,28 +217,7 @@ public sealed class AutopilotTests
         Assert.False(Directory.Exists(cluster.DirectoryOf(2)));
     }
 
-    [SimulatedFact]
-    [Trait("Category", "Slow")]
-    public async Task A_group_that_was_dropped_while_a_disk_was_replaced_heals_when_it_returns()
-    {
-        string[] release = ["a", "b"];
-        await using HostCluster cluster = Create(3, host => Array.ForEach(release, it => host.AddGroup<Tally>(it)));
-        await StartAsync(cluster, 1, 2, 3);
-        await cluster.UntilAsync(1, "ready", HealthStatus.Healthy);
-        Assert.Equal(1, await cluster.CountAsync(1, "b"));
-        foreach (string[] next in new string[][] { ["a"], ["a", "b"] })
-        {
-            await cluster.StopAsync([2, 3]);
-            await cluster.StopAsync([1], losesDisks: next is ["a"]);
-            release = next;
-            await StartAsync(cluster, 1, 2, 3);
-            await cluster.UntilAsync(1, "ready", HealthStatus.Healthy);
-        }
-
-        Assert.Equal(2, await cluster.CountAsync(1, "b"));
-    }
-
-    private static HostCluster Create(int replicas, Action<CoreEngineBuilder>? add = null)
+    internal static HostCluster Create(int replicas, Action<CoreEngineBuilder>? add = null)
     {
         add ??= static engine => engine.AddGroup<Tally>("a").AddDocument("d");
         var cluster = new HostCluster(5, add) { Peers = [] };

@@ -120,6 +120,11 @@ internal sealed class CollectionCodec<T, TItem>(
             return value;
         }
 
+        if (typeof(T) == typeof(TItem[]) && (_sharesItems ??= item.CanShare()))
+        {
+            return (T)(object)new ReadOnlySpan<TItem>((TItem[])(object)value).ToArray();
+        }
+
         List<TItem> copies = typeof(T).IsInterface || isRestorable(value)
             ? new(all)
             : throw new InvalidOperationException($"A {typeof(T)} {Changed}");

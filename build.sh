@@ -60,7 +60,7 @@ set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 configuration=Release
-framework=net10.0
+framework=net11.0
 # The commits of 0.1.0, 0.2.0, 0.3.0, 0.4.0, 0.5.0 and 0.6.0.
 releases=(bdaa3b4 d157cc7b 84418fd7 3c79f724 bb79fc27 78b49cf7)
 
@@ -297,6 +297,9 @@ upgrade() {
         # Keeps MSBuild from importing this tree's file into a release that has none.
         printf '<Project />\n' >"$root/out/releases/Directory.Build.targets"
         git -C "$root" archive "$commit" | tar -x -C "$tree"
+        # The releases were written for an earlier SDK, whose compiler had fewer warnings.
+        rm "$tree/global.json"
+        sed -i -E "s/>net[0-9.]+</>$framework</; s/(<TreatWarningsAsErrors>)true/\1false/" "$tree/Directory.Build.props"
         build_project "$tree/src/CoreEngine.Cli"
     fi
     if [ "$1" = "${releases[-1]}" ]; then
@@ -320,7 +323,7 @@ crdt_peers() {
 
 # A peer that cannot be installed is reported in its rows. Redis is conda-forge's if possible, because Debian's is old.
 want_width_peers() {
-    local version=2.2.13 redis=$root/out/redis
+    local version=2.2.16 redis=$root/out/redis
     local garnet=$root/out/tools/garnet-$version
     if [ ! -x "$redis/bin/redis-server" ] && command -v micromamba >/dev/null 2>&1; then
         micromamba create -q -y -p "$redis" -c conda-forge redis-server >&2 || say "build.sh: using Debian's Redis"

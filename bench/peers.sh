@@ -39,4 +39,4 @@ fi
 kommander=$root/bench/CoreEngine.Kommander
 "$root/build.sh"
 dotnet build "$kommander" -c Release --no-dependencies --disable-build-servers --nologo -v q >&2
-exec "$root/build.sh" bench peers --kommander "$kommander/bin/Release/net10.0/CoreEngine.Kommander.dll" "$@"
+exec "$root/build.sh" bench peers --kommander "$kommander/bin/Release/net11.0/CoreEngine.Kommander.dll" "$@"

@@ -9,7 +9,7 @@ out=$root/out/baseline/${2:?$usage}
 shift 2
 [ $# != 0 ] || set -- tests mutants traces help
 tool=$tree/out/coreengine
-built=bin/Release/net10.0
+built=bin/Release/net11.0
 export DOTNET_CLI_UI_LANGUAGE=en DOTNET_NOLOGO=1
 
 need() {

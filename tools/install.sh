@@ -3,7 +3,7 @@
 # Sourced by build.sh.
 : "${root:?}"
 
-sdk_package=dotnet-sdk-10.0
+sdk_package=dotnet-sdk-11.0
 
 has() { command -v "$1" >/dev/null 2>&1; }
 
@@ -46,7 +46,7 @@ need_sdk() {
     done
     if ! has_sdk; then
         install "$sdk_package" || true
-        has_sdk || stop "the .NET 10 SDK is required: install $sdk_package, or see https://dot.net/download"
+        has_sdk || stop "the .NET 11 SDK is required: install $sdk_package, or see https://dot.net/download"
     fi
 
     # Programs started by their own name look for the runtime here, also where it was not installed system-wide.

@@ -13,7 +13,7 @@ namespace CoreEngine.CrdtBench;
 /// <summary>Three processes that serve Yjs rooms from disk, beside @y/websocket-server in memory.</summary>
 internal static class YjsRows
 {
-    private const string Web = "../../../../CoreEngine.Web/bin/Release/net10.0/CoreEngine.Web.dll";
+    private const string Web = "../../../../CoreEngine.Web/bin/Release/net11.0/CoreEngine.Web.dll";
 
     internal static async Task RunAsync(Report report, string directory)
     {

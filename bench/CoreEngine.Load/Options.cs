@@ -48,7 +48,7 @@ internal static class Options
         string[] built =
         [
             Path.Combine(root, "out", "coreengine"),
-            Path.Combine(root, "src", "CoreEngine.Cli", "bin", "Release", "net10.0", "CoreEngine.Cli"),
+            Path.Combine(root, "src", "CoreEngine.Cli", "bin", "Release", "net11.0", "CoreEngine.Cli"),
         ];
         return named?.FullName ?? built.FirstOrDefault(File.Exists);
     }

@@ -59,7 +59,7 @@ internal static class Program
             catch (Exception error) when (error is IOException or InvalidDataException or Win32Exception
                 or UnauthorizedAccessException or OperationCanceledException)
             {
-                await Console.Error.WriteLineAsync(error.Message);
+                await Console.Error.WriteLineAsync(error.Message, stop);
                 return 2;
             }
         });

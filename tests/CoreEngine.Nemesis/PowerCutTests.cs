@@ -150,7 +150,9 @@ public sealed class PowerCutTests(ITestOutputHelper notes)
             pace: TimeSpan.Zero,
             new ReplicaDialer(cluster.Endpoints, 0, NemesisCluster.Patience),
             book).RunAsync(stop.Token))));
-        if (await Task.WhenAny(book.GoalReached, writers, Task.Delay(NemesisCluster.Patience)) != book.GoalReached)
+        await ((Task)Task.WhenAny(book.GoalReached, writers)).WaitAsync(NemesisCluster.Patience)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!book.GoalReached.IsCompleted)
         {
             throw new ClusterException($"too few acknowledgements before cut {cut}: {replica.Tail()}");
         }

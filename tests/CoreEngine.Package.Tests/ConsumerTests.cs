@@ -29,7 +29,7 @@ public class ConsumerTests(Feed feed)
         <Project Sdk="Microsoft.NET.Sdk">
           <PropertyGroup>
             <OutputType>Exe</OutputType>
-            <TargetFramework>net10.0</TargetFramework>
+            <TargetFramework>net11.0</TargetFramework>
             <ImplicitUsings>enable</ImplicitUsings>
             <Nullable>enable</Nullable>
             <TreatWarningsAsErrors>true</TreatWarningsAsErrors>
@@ -155,7 +155,7 @@ public class ConsumerTests(Feed feed)
             """);
         ChildResult run = await RunAsync(consumer);
         Assert.True(run.ExitCode == 0, $"{run}");
-        Assert.Contains($"runtimes/{Feed.Runtime}/lib/net10.0/CoreEngine.dll", run.Output, StringComparison.Ordinal);
+        Assert.Contains($"runtimes/{Feed.Runtime}/lib/net11.0/CoreEngine.dll", run.Output, StringComparison.Ordinal);
 
         // Where no compiler was present the package holds no library, and the engine says that it does without.
         var packed = PackageFile.Open(feed.PackageOf("CoreEngine.IO")).Names;

@@ -23,8 +23,7 @@ public sealed class Feed : IDisposable
     /// <remarks>NSec is left out, so every consumer shows that it builds without it.</remarks>
     internal static readonly string[] Dependencies =
     [
-        "K4os.Compression.LZ4", "Microsoft.Extensions.ObjectPool", "Microsoft.Extensions.Logging.Abstractions",
-        "Microsoft.Extensions.DependencyInjection.Abstractions",
+        "K4os.Compression.LZ4", "Microsoft.Extensions.ObjectPool",
     ];
 
     private static readonly string[] Settings =

@@ -31,8 +31,8 @@ public class PackageContentTests(Feed feed)
     {
         await feed.PackAsync();
         PackageFile package = PackageFile.Open(feed.PackageOf(project));
-        Assert.Contains($"lib/net10.0/{project}.dll", package.Names);
-        Assert.Contains($"lib/net10.0/{project}.xml", package.Names);
+        Assert.Contains($"lib/net11.0/{project}.dll", package.Names);
+        Assert.Contains($"lib/net11.0/{project}.xml", package.Names);
         string readme = Encoding.UTF8.GetString(package.Files["README.md"]);
         Assert.Equal(
             await File.ReadAllTextAsync(Path.Combine(SourceTree.Root, "tools", "package", "README.md")), readme);
@@ -80,17 +80,17 @@ public class PackageContentTests(Feed feed)
         await feed.PackAsync();
         PackageFile package = PackageFile.Open(feed.PackageOf(project));
         AssertIsImageOf(
-            package.Files[$"lib/net10.0/{project}.dll"],
-            package.Files[$"runtimes/{Feed.Runtime}/lib/net10.0/{project}.dll"]);
+            package.Files[$"lib/net11.0/{project}.dll"],
+            package.Files[$"runtimes/{Feed.Runtime}/lib/net11.0/{project}.dll"]);
     }
 
     [Fact]
     public async Task The_tool_holds_images_and_names_each_for_its_platform()
     {
-        const string Tool = "tools/net10.0/any/";
+        const string Tool = "tools/net11.0/any/";
         await feed.PackAsync();
         PackageFile package = PackageFile.Open(feed.PackageOf("CoreEngine.Cli"));
-        string folder = $"runtimes/{Feed.Runtime}/lib/net10.0/";
+        string folder = $"runtimes/{Feed.Runtime}/lib/net11.0/";
         string[] named =
         [
             .. from library in JsonNode.Parse(package.Files[$"{Tool}CoreEngine.Cli.deps.json"])!["targets"]![0]!
@@ -113,10 +113,10 @@ public class PackageContentTests(Feed feed)
     public async Task Symbols_lie_beside_and_no_path_of_the_building_machine_lies_in_either(string project)
     {
         await feed.PackAsync();
-        byte[] dll = PackageFile.Open(feed.PackageOf(project)).Files[$"lib/net10.0/{project}.dll"];
+        byte[] dll = PackageFile.Open(feed.PackageOf(project)).Files[$"lib/net11.0/{project}.dll"];
         Assert.Equal(-1, dll.AsSpan().IndexOf(Encoding.UTF8.GetBytes(SourceTree.Root)));
 
-        byte[] pdb = PackageFile.Open(feed.PackageOf(project, ".snupkg")).Files[$"lib/net10.0/{project}.pdb"];
+        byte[] pdb = PackageFile.Open(feed.PackageOf(project, ".snupkg")).Files[$"lib/net11.0/{project}.pdb"];
         using MetadataReaderProvider provider = MetadataReaderProvider.FromPortablePdbImage([.. pdb]);
         MetadataReader reader = provider.GetMetadataReader();
         Assert.NotEmpty(reader.Documents);

@@ -32,7 +32,7 @@ public sealed class PackageVersionTests : IDisposable
     [InlineData("src/CoreEngine.Lab/Bench/Row.cs")]
     [InlineData("Directory.Packages.props")]
     [InlineData("tools/ReadyToRun/ReadyToRun.csproj")]
-    [InlineData("src/CoreEngine.Cli/bin/Release/net10.0/runtimes/linux-arm64/native/libcoreengine_native.so")]
+    [InlineData("src/CoreEngine.Cli/bin/Release/net11.0/runtimes/linux-arm64/native/libcoreengine_native.so")]
     public async Task A_changed_input_gets_a_higher_version(string file)
     {
         Version before = await VersionAsync();
@@ -78,7 +78,7 @@ public sealed class PackageVersionTests : IDisposable
             {
                 ["root"] = _root,
                 ["configuration"] = "Release",
-                ["framework"] = "net10.0",
+                ["framework"] = "net11.0",
             });
         Assert.True(result.ExitCode == 0, $"{result}");
         return Version.Parse(result.Output);

@@ -41,7 +41,7 @@ public class ToolTests(Feed feed)
         await feed.PackAsync();
         PackageFile package = PackageFile.Open(feed.PackageOf("CoreEngine.Cli"));
         string[] assemblies = [.. package.Names.Where(name => name.EndsWith(".dll", StringComparison.Ordinal))];
-        Assert.Contains("tools/net10.0/any/CoreEngine.Cli.dll", assemblies);
+        Assert.Contains("tools/net11.0/any/CoreEngine.Cli.dll", assemblies);
         foreach (string name in assemblies.Where(name => name.Contains("/CoreEngine", StringComparison.Ordinal)))
         {
             using var image = new PEReader(new MemoryStream(package.Files[name]));

@@ -31,7 +31,8 @@ public sealed class Strace : IDisposable
     public static async Task<Strace> AttachAsync(int process, string output, string flags, TimeSpan timeout)
     {
         var trace = new Strace(process, output, flags.Split(' '), timeout);
-        await Task.WhenAny(trace._firstLine.Task, trace._strace.WaitAsync(), Task.Delay(timeout));
+        Task first = Task.WhenAny(trace._firstLine.Task, trace._strace.WaitAsync());
+        await first.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         string line = trace._firstLine.Task.IsCompleted ? await trace._firstLine.Task : "it printed nothing";
         if (!line.Contains("attached", StringComparison.Ordinal))
         {

@@ -56,7 +56,7 @@ prints() {
     actual=$("${@:2}") && echo "$actual" && [ "$actual" = "$1" ]
 }
 
-coreengine() { dotnet "$root/src/CoreEngine.Cli/bin/Release/net10.0/CoreEngine.Cli.dll" "$@"; }
+coreengine() { dotnet "$root/src/CoreEngine.Cli/bin/Release/net11.0/CoreEngine.Cli.dll" "$@"; }
 
 # Arguments: a host's number, a path, and options for curl. Calls that host's loopback, or else "server" from there.
 http() { nsenter --net="/run/netns/host$1" curl -fsS --max-time 15 "http://${server:-127.0.0.1:8080}$2" "${@:3}"; }

@@ -5,7 +5,7 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-load=$root/bench/CoreEngine.Load/bin/Release/net10.0/CoreEngine.Load
+load=$root/bench/CoreEngine.Load/bin/Release/net11.0/CoreEngine.Load
 work=$root/out/hosts
 only=${1:-.}
 

@@ -1,6 +1,6 @@
 # The Orders sample. From the repository's root: docker build -f tools/docker/orders.Dockerfile -t orders .
-ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
-ARG RUNTIME_IMAGE=mcr.microsoft.com/dotnet/aspnet:10.0
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:11.0
+ARG RUNTIME_IMAGE=mcr.microsoft.com/dotnet/aspnet:11.0
 
 FROM $SDK_IMAGE AS build
 RUN apt-get update && apt-get install -y --no-install-recommends cmake make gcc libc6-dev

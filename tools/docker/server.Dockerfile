@@ -1,7 +1,7 @@
 # The key-value server. From the repository's root: docker build -f tools/docker/server.Dockerfile -t coreengine .
 # Mount a directory with replica.json, like the one beside this file, and the certificates at /etc/coreengine.
-ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
-ARG RUNTIME_IMAGE=mcr.microsoft.com/dotnet/runtime:10.0
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:11.0
+ARG RUNTIME_IMAGE=mcr.microsoft.com/dotnet/runtime:11.0
 
 FROM $SDK_IMAGE AS build
 RUN apt-get update && apt-get install -y --no-install-recommends cmake make gcc libc6-dev

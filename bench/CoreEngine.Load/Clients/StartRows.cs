@@ -62,7 +62,7 @@ internal sealed class StartRows(BenchRun run)
         string built = HttpRows.PathOf(HttpRows.Web);
         string platform = $"linux-{RuntimeInformation.ProcessArchitecture}".ToLowerInvariant();
         string images = Path.GetFullPath(
-            $"../../../../../tools/ReadyToRun/bin/packed/{platform}/lib/net10.0", AppContext.BaseDirectory);
+            $"../../../../../tools/ReadyToRun/bin/packed/{platform}/lib/net11.0", AppContext.BaseDirectory);
         if (!Directory.Exists(images))
         {
             throw new IOException($"{images} is missing; run ./build.sh pack, which precompiles the assemblies");

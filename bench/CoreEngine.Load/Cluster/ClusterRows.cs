@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
@@ -35,7 +36,8 @@ internal static class ClusterRows
 
         var machineBefore = MachineCosts.Read(cluster.Device);
         Task<ReplicaReply> over = loaded.ReceiveAsync();
-        await Task.WhenAny(over, Task.Delay((int)(seconds * 1000)));
+        await ((Task)over).WaitAsync(TimeSpan.FromSeconds(seconds))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         MachineRates machine = MachineCosts.Read(cluster.Device).Since(machineBefore);
         var costs = new List<Usage>();
         foreach (ReplicaProcess other in others)

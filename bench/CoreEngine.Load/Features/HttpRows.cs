@@ -24,12 +24,12 @@ internal static class HttpRows
     private const int WarmUpRounds = 7;
     private const string Bare = "without the engine";
     private const string Replicated = "replicated";
-    internal const string Web = "bench/CoreEngine.Web/bin/Release/net10.0/CoreEngine.Web.dll";
+    internal const string Web = "bench/CoreEngine.Web/bin/Release/net11.0/CoreEngine.Web.dll";
 
     private static readonly Service[] Known =
     [
         new("stock", Web, "/changes/", "amount", Target: 0.5),
-        new("orders", "src/samples/Orders/bin/Release/net10.0/Orders.dll", "/orders/", "quantity", Target: null),
+        new("orders", "src/samples/Orders/bin/Release/net11.0/Orders.dll", "/orders/", "quantity", Target: null),
     ];
 
     internal static Option<string[]> Services { get; } = Options

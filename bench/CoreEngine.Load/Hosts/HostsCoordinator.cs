@@ -116,7 +116,8 @@ internal sealed class HostsCoordinator(HostsPlan plan, ReplicaSettings own, IAns
         }
         catch (IOException error)
         {
-            await System.Console.Error.WriteLineAsync($"refused a connection, still waiting: {error.Message}");
+            await System.Console.Error.WriteLineAsync(
+                $"refused a connection, still waiting: {error.Message}", cancellationToken);
         }
         finally
         {
@@ -136,7 +137,7 @@ internal sealed class HostsCoordinator(HostsPlan plan, ReplicaSettings own, IAns
     {
         await cluster.ReadyAsync();
         string backends = (await cluster.LeaderAsync()).Status.Backends;
-        await System.Console.Out.WriteLineAsync($"engine:  {backends}");
+        await System.Console.Out.WriteLineAsync($"engine:  {backends}", cancellationToken);
         if (plan.WarmSeconds > 0)
         {
             await cluster.WarmAsync(plan.Payloads[0], plan.WarmSeconds);

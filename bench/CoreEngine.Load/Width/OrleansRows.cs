@@ -18,7 +18,7 @@ internal sealed record GrainLoad(bool IsWrite, int Callers, int Keys, double Sec
 /// linearizable.</remarks>
 internal static class OrleansRows
 {
-    private const string Program = "bench/CoreEngine.Orleans/bin/Release/net10.0/CoreEngine.Orleans.dll";
+    private const string Program = "bench/CoreEngine.Orleans/bin/Release/net11.0/CoreEngine.Orleans.dll";
 
     internal static IEnumerable<WidthRow> All =>
     [

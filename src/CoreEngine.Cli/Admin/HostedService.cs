@@ -173,7 +173,7 @@ internal sealed class HostedService : IDisposable
         }
         catch (Exception error) when (error is IOException or JsonException or HttpRequestException)
         {
-            await Console.Error.WriteLineAsync(HostLog.Escape(error.Message));
+            await Console.Error.WriteLineAsync(HostLog.Escape(error.Message), CancellationToken.None);
         }
 
         return Error("unknown", rows is null
@@ -199,7 +199,7 @@ internal sealed class HostedService : IDisposable
                 return line;
             }
 
-            await Console.Error.WriteLineAsync(HostLog.Escape($"{progress}"));
+            await Console.Error.WriteLineAsync(HostLog.Escape($"{progress}"), stop);
         }
 
         return null;

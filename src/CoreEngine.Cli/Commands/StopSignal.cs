@@ -77,7 +77,8 @@ internal sealed class StopSignal : IDisposable
 
         // Standard error may be the pipe that is stuck.
         const string Message = "interrupted while waiting for a server or a pipe that does not respond";
-        _ = await Task.WhenAny(Task.Run(static () => Console.Error.WriteLine(Message)), Task.Delay(500));
+        await Task.Run(static () => Console.Error.WriteLine(Message)).WaitAsync(TimeSpan.FromMilliseconds(500))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Environment.Exit(ExitCode.Fault);
     }
 }

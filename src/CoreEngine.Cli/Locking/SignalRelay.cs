@@ -60,7 +60,8 @@ internal sealed class SignalRelay : IDisposable
     internal async Task LimitAsync(Task task)
     {
         _ = await Task.WhenAny(task, _stopping.Task);
-        await await Task.WhenAny(task, Task.Delay(TimeSpan.FromSeconds(3)));
+        await task.WaitAsync(TimeSpan.FromSeconds(3)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (task.IsCompleted ? task : Task.CompletedTask);
     }
 
     private void Relay(PosixSignalContext context, int signal)

@@ -74,6 +74,6 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheS
     private static JsonTypeInfo<T> JsonOf(JsonSerializerOptions options)
     {
         options.MakeReadOnly(populateMissingResolver: true);
-        return (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T));
+        return options.GetTypeInfo<T>();
     }
 }

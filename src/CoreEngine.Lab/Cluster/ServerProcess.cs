@@ -70,7 +70,9 @@ internal sealed class ServerProcess(string directory, uint replica, IPEndPoint c
         string[] arguments = [Command, "--config", ConfigFile, "--stop-with-parent", .. Flags];
         ChildProcess process = _process = ToolProcess.Spawn(arguments, LogFile, OnLine, Through, Tool);
         Task exited = process.WaitAsync();
-        if (await Task.WhenAny(ready.Task, exited, Task.Delay(Timeout)) != ready.Task)
+        Task first = Task.WhenAny(ready.Task, exited);
+        await first.WaitAsync(Timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!ready.Task.IsCompleted)
         {
             string what = process.HasExited ? "ended before it was ready" : "was not ready in time";
             throw new ClusterException($"replica {Replica} {what}:\n{process.Tail()}");
@@ -132,7 +134,8 @@ internal sealed class ServerProcess(string directory, uint replica, IPEndPoint c
     internal async Task<int> ExitAsync()
     {
         Task<int> exit = Process.WaitAsync();
-        return await Task.WhenAny(exit, Task.Delay(Timeout)) == exit
+        await ((Task)exit).WaitAsync(Timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return exit.IsCompleted
             ? await exit
             : throw new ClusterException($"replica {Replica} did not end within {Timeout.TotalSeconds:0} s");
     }

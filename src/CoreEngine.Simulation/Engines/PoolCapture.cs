@@ -48,7 +48,7 @@ internal sealed class PoolCapture
     private static T Require<T>(T? part)
         where T : class => part ?? throw new PlatformNotSupportedException(
             $"Hosts cannot be simulated on .NET {Environment.Version}, because its thread pool is not the one of "
-            + ".NET 10. Run the test on .NET 10, without trimming or NativeAOT.");
+            + ".NET 11. Run the test on .NET 11, without trimming or NativeAOT.");
 
     private sealed class Members
     {

@@ -3,4 +3,4 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 dotnet build -c Release --nologo -v q -p:RunAnalyzers=false "$@"
-dotnet bin/Release/net10.0/Bank.dll
+dotnet bin/Release/net11.0/Bank.dll

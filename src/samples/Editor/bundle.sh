@@ -2,7 +2,7 @@
 # Installs the pinned npm packages under obj/client, and builds the page into obj/page.
 set -euo pipefail
 cd "$(dirname "$0")"
-command -v npm >/dev/null || { echo "The page needs Node.js and npm: apt-get install nodejs npm" >&2; exit 1; }
+command -v npm >/dev/null || { echo "The page needs Node.js 26 and npm: see https://nodejs.org" >&2; exit 1; }
 mkdir -p obj/client obj/page
 cp client/*.js* obj/client
 cp client/index.html client/editor.css obj/page

@@ -20,7 +20,7 @@ pids=()
 trap 'kill "${pids[@]}" 2>/dev/null || true; wait' EXIT
 for id in 1 2 3; do
     url=http://localhost:$((port + id))
-    dotnet bin/Release/net10.0/Editor.dll --urls "$url" "${shared[@]}" \
+    dotnet bin/Release/net11.0/Editor.dll --urls "$url" "${shared[@]}" \
         --CoreEngine:Replica "$id" --CoreEngine:Directory "$data/$id" &
     pids+=($!)
     echo "Replica $id: $url, process $!"

@@ -9,7 +9,7 @@ pids=()
 trap 'kill "${pids[@]}" 2>/dev/null || true; wait' EXIT
 for id in 1 2 3; do
     url=http://localhost:$((${PORT:-5000} + id))
-    dotnet bin/Release/net10.0/Orders.dll --urls "$url" --CoreEngine:Replica "$id" &
+    dotnet bin/Release/net11.0/Orders.dll --urls "$url" --CoreEngine:Replica "$id" &
     pids+=($!)
     echo "Replica $id: $url, process $!"
 done

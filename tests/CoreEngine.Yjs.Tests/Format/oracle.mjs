@@ -109,6 +109,6 @@ console.log(JSON.stringify(JSON.parse(Buffer.concat(chunks)).map((one) => {
   try {
     return checks[process.argv[2]](one);
   } catch (error) {
-    throw new Error(`failed on seed ${one.History?.Seed}: ${error.stack.slice(0, 3000)}`);
+    throw new Error(`failed on seed ${one.History?.Seed}: ${error.stack.slice(0, 3000)}`, { cause: error });
   }
 })));

@@ -36,11 +36,12 @@ internal sealed class BankDemo(DemoOptions options, BankCluster cluster, TextWri
             }
         }
 
-        await output.WriteLineAsync();
+        await output.WriteLineAsync(CancellationToken.None);
         IReadOnlyList<string> failed = report.Write(output);
         if (failed.Count > 0 || (options.History ?? options.Keep) is not null)
         {
-            await output.WriteLineAsync($"check the history again with: coreengine-lab check {path}");
+            await output.WriteLineAsync(
+                $"check the history again with: coreengine-lab check {path}", CancellationToken.None);
         }
 
         return failed;

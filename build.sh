@@ -194,7 +194,7 @@ api_docs() {
 want_lint_tools() {
     need_sdk
     want "the shell scripts cannot be checked" shellcheck:shellcheck
-    want "the JavaScript cannot be checked" node:nodejs npm:npm
+    want_node "the JavaScript cannot be checked"
 }
 
 lint() {
@@ -310,7 +310,7 @@ upgrade() {
 
 crdt_peers() {
     if [[ -n ${COREENGINE_DATA:-} && ($# = 0 || " $* " = *" text "* || " $* " = *" yjs "*) ]]; then
-        want "Yjs and Loro cannot be measured" node:nodejs npm:npm
+        want_node "Yjs and Loro cannot be measured"
         export COREENGINE_NPM_PEERS=$root/out/npm-peers
         mkdir -p "$COREENGINE_NPM_PEERS"
         cp "$root"/bench/CoreEngine.CrdtBench/npm/* "$COREENGINE_NPM_PEERS"

@@ -4,6 +4,7 @@
 : "${root:?}"
 
 sdk_package=dotnet-sdk-11.0
+node_major=26
 
 has() { command -v "$1" >/dev/null 2>&1; }
 
@@ -69,6 +70,17 @@ want() {
     [ -z "$packages" ] || say "build.sh: install $packages (apt-get install $packages); otherwise: $consequence"
 }
 
+has_node() { has npm && has node && [ "$(node -p 'parseInt(process.versions.node)')" -ge "$node_major" ]; }
+
+# Argument: what is left out without it. Debian's Node.js is too old, so this takes conda-forge's.
+want_node() {
+    local home=$root/out/node
+    has_node || PATH=$home/bin:$PATH
+    has_node || ! has micromamba || micromamba create -q -y -p "$home" -c conda-forge "nodejs=$node_major" >&2 || true
+    hash -r
+    has_node || say "build.sh: install Node.js $node_major with npm (https://nodejs.org); otherwise: $1"
+}
+
 want_compiler() {
     want "no native library, the portable ring calls libc directly" \
         cmake:cmake make:make cc:gcc /usr/include/stdio.h:libc6-dev
@@ -80,7 +92,7 @@ want_test_tools() {
         "/usr/lib/$(uname -m)-linux-gnu/libfabric.so.1:libfabric1"
     want "tests that need them are skipped" strace:strace spin:spin redis-cli:redis-tools redis-benchmark:redis-tools
     want "the key interoperability tests are skipped" openssl:openssl
-    want "the tests with Yjs and with a gRPC client are skipped" node:nodejs npm:npm
+    want_node "the tests with Yjs and with a gRPC client are skipped"
     ! has npm || install_npm tests/grpc-client || stop "npm could not install the gRPC client"
     want "the test with gRPC for Python is skipped" protoc:protobuf-compiler protoc-gen-go:protoc-gen-go \
         grpc_python_plugin:protobuf-compiler-grpc /usr/lib/python3/dist-packages/grpc:python3-grpcio \
@@ -101,8 +113,8 @@ install_npm() {
 }
 
 want_redis_clients() {
-    want "the Redis client libraries are not tested" /usr/lib/python3/dist-packages/redis:python3-redis \
-        node:nodejs npm:npm
+    want "the Redis client libraries are not tested" /usr/lib/python3/dist-packages/redis:python3-redis
+    want_node "the Redis client libraries are not tested"
     if [ -d /usr/lib/python3/dist-packages/redis ] && has npm; then
         install_npm tests/redis-clients || stop "npm could not install redis and ioredis"
         export COREENGINE_REDIS_CLIENTS=$root/out/redis-clients

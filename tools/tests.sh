@@ -95,7 +95,8 @@ run_project() {
     rm -f "$report" "$root/out/test-results/$job.trx"
     printf '%s\n' "== $job"
     set +e
-    time (cd "$root" && env "${settings[@]}" dotnet test "$built/$name.dll" --nologo \
+    time (cd "$root" && env "${settings[@]}" VSTEST_ARTIFACTS_DIRECTORY="$root/out/test-results" \
+        dotnet test "$built/$name.dll" --nologo \
         --logger "trx;LogFileName=$job.trx" \
         --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
         --results-directory "$root/out/test-results" "${arguments[@]}") 2>&1 \
@@ -295,7 +296,7 @@ test_monitoring() {
     local isolate=(unshare --net) tests=CoreEngine.Hosting.Tests
     want "the dashboard is not tested in a browser" chromium:chromium ip:iproute2
     want_prometheus
-    want "the Editor sample is not tested" node:nodejs npm:npm
+    want_node "the Editor sample is not tested"
     build_project src/samples/WebFarm
     ! has npm || "$root/src/samples/WebFarm/install-client.sh" || stop "the SignalR client could not be installed"
     build_project src/samples/Editor

@@ -7,7 +7,7 @@ using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
 using Xunit;
 
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]
 
 namespace CoreEngine.Allocation.Tests;
 

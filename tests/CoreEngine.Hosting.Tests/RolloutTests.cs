@@ -12,7 +12,7 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests;
 
 /// <summary>Deploys releases that add or drop a group, locks, a document and a store, one replica at a time.</summary>
-public sealed class RolloutTests : IAsyncLifetime, IDisposable
+public sealed class RolloutTests : IAsyncLifetime
 {
     private static readonly string[] Extras = ["cart", "locks", "notes", "store"];
 
@@ -20,16 +20,18 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     private HostCluster _cluster = null!;
     private bool _hasExtras;
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         _cluster = new HostCluster(3, AddRelease);
         _cluster.Settings["PeerWarningAfter"] = "5m";
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
-
-    public void Dispose() => _log.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        _log.Dispose();
+    }
 
     [Fact]
     [Trait("Category", "Slow")]

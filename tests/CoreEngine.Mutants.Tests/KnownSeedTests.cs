@@ -5,8 +5,8 @@ using System.Linq;
 using Xunit;
 
 // One mutant is active at a time in a process.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
-[assembly: AssemblyTrait("Category", "Slow")]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]
+[assembly: Trait("Category", "Slow")]
 
 namespace CoreEngine.Mutants.Tests;
 

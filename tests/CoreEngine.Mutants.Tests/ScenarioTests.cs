@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Scenarios;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Mutants.Tests;
 

@@ -8,7 +8,6 @@ using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Demo.Bank;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Nemesis;
 

@@ -9,7 +9,6 @@ using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Nemesis;
 

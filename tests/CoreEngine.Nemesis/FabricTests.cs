@@ -10,7 +10,6 @@ using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Nemesis;
 

@@ -6,7 +6,6 @@ using System.Threading.Tasks;
 using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Nemesis;
 

@@ -7,7 +7,6 @@ using CoreEngine.Cli.Resp;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Nemesis;
 

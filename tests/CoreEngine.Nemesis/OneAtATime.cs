@@ -1,5 +1,5 @@
 using Xunit;
 
 // One cluster at a time: three replicas, their clients and a fault are enough for a small machine.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
-[assembly: AssemblyTrait("Category", "Slow")]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]
+[assembly: Trait("Category", "Slow")]

@@ -14,7 +14,6 @@ using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Nemesis;
 

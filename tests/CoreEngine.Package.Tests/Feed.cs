@@ -9,7 +9,7 @@ using System.Xml.Linq;
 using CoreEngine.Cli.Cluster;
 using Xunit;
 
-[assembly: AssemblyTrait("Category", "Slow")]
+[assembly: Trait("Category", "Slow")]
 
 namespace CoreEngine.Package.Tests;
 

@@ -2,7 +2,6 @@ using System.Linq;
 using CoreEngine.IO.Transport;
 using CoreEngine.Simulation.Efficiency;
 using Xunit;
-using Xunit.Abstractions;
 using static CoreEngine.Simulation.Efficiency.TrialFault;
 
 namespace CoreEngine.Simulation.Tests;

@@ -11,7 +11,7 @@ namespace CoreEngine.Simulation.Tests;
 /// names its bounds and plants bugs.</summary>
 public static class SpinModelTests
 {
-    [InstalledFact("spin", "cc", Packages = "spin gcc")]
+    [InstalledFact("spin", "cc")]
     [Trait("Category", "Long")]
     public static async Task Model_HoldsAndFindsPlantedBugs()
     {

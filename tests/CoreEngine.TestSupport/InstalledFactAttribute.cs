@@ -7,16 +7,17 @@ namespace CoreEngine.TestSupport;
 
 /// <summary>A test that is skipped unless some programs are on the PATH.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-public sealed class InstalledFactAttribute(params string[] programs) : FactAttribute
+public sealed class InstalledFactAttribute : FactAttribute
 {
-    public string[] Programs => programs;
+    public InstalledFactAttribute(params string[] programs)
+    {
+        Programs = programs;
+        Skip = programs.FirstOrDefault(static program => Find(program) is null) is string missing
+            ? $"{missing} is not installed; ./build.sh test installs it"
+            : null;
+    }
 
-    /// <summary>The Debian packages to suggest; null if they are named like the programs.</summary>
-    public string? Packages { get; set; }
-
-    public override string? Skip => programs.FirstOrDefault(static program => Find(program) is null) is string missing
-        ? $"{missing} is not installed (apt-get install {Packages ?? missing})"
-        : null;
+    public string[] Programs { get; }
 
     /// <summary>The path of a program, or null if it is not on the PATH.</summary>
     public static string? Find(string program) => Environment.GetEnvironmentVariable("PATH")?.Split(Path.PathSeparator)

@@ -7,7 +7,6 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Tests.Support;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Tests;
 

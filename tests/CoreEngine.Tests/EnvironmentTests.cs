@@ -16,13 +16,13 @@ public sealed class EnvironmentTests : IAsyncLifetime
 
     private EngineOptions Good => _cluster.OptionsOf(1);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await Cluster.OpenAsync(1);
         await _cluster.LeaderAsync();
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Fact]
     public async Task A_missing_or_unformatted_directory_is_told_to_format()

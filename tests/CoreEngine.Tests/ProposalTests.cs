@@ -17,13 +17,13 @@ public sealed class ProposalTests : IAsyncLifetime
 
     private Group Group => _cluster.Group(1);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await Cluster.OpenAsync(1);
         await _cluster.LeaderAsync();
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [SimulatedFact]
     public async Task Receipts_carry_rising_coordinates_and_certificates_that_cover_them()

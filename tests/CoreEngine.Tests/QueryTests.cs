@@ -15,13 +15,13 @@ public sealed class QueryTests : IAsyncLifetime
 
     private Group Group => _cluster.Group(1);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await Cluster.OpenAsync(1);
         await _cluster.LeaderAsync();
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [SimulatedFact]
     public async Task A_query_sees_what_was_acknowledged_and_carries_its_proof()

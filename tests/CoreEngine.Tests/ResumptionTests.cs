@@ -22,13 +22,13 @@ public sealed class ResumptionTests : IAsyncLifetime
 
     private Group Group => _cluster.Group(1);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await Cluster.OpenAsync(1);
         await _cluster.LeaderAsync();
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Fact]
     public async Task An_inline_host_goes_on_on_the_shards_thread_and_proposes_from_there()

@@ -9,7 +9,7 @@ using System.Linq;
 using Mono.Cecil;
 using Xunit;
 
-[assembly: AssemblyTrait("Category", "Slow")]
+[assembly: Trait("Category", "Slow")]
 
 namespace CoreEngine.Tidy;
 

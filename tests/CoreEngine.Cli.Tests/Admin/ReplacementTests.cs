@@ -16,7 +16,6 @@ using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Simulation.Checkers;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Cli.Tests.Admin;
 
@@ -29,7 +28,7 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
-    [InstalledFact("redis-benchmark", Packages = "redis-tools")]
+    [InstalledFact("redis-benchmark")]
     [Trait("Category", "Long")]
     public async Task Cli_GrowToFiveShrinkToThree_ReplacesEveryFounderUnderLoad()
     {

@@ -16,7 +16,6 @@ using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Resp;
 using CoreEngine.Cli.Workload;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Cli.Tests.Admin;
 

@@ -45,9 +45,9 @@ public sealed class RowsToolTests : IAsyncLifetime
 
     private string Url => _hosts.UrlOf(1).ToString();
 
-    public Task InitializeAsync() => _hosts.StartAllAsync();
+    public ValueTask InitializeAsync() => new(_hosts.StartAllAsync());
 
-    public async Task DisposeAsync() => await _hosts.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _hosts.DisposeAsync();
 
     [Theory]
     [InlineData(false)]

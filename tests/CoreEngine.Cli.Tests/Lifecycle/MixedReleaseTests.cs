@@ -35,6 +35,7 @@ public sealed class MixedReleaseTests
 
     private sealed class ReleaseTheoryAttribute : TheoryAttribute
     {
-        public override string? Skip => ServerDeployment.ReleasedTool is null ? "run ./build.sh upgrade" : null;
+        public ReleaseTheoryAttribute() =>
+            Skip = ServerDeployment.ReleasedTool is null ? "run ./build.sh upgrade" : null;
     }
 }

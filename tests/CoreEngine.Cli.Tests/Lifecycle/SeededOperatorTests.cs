@@ -6,7 +6,6 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Simulation.Engines;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;
 

@@ -175,7 +175,7 @@ public sealed class ClientProtocolTests
     [AttributeUsage(AttributeTargets.Method)]
     private sealed class ClientsTheoryAttribute : TheoryAttribute
     {
-        public override string? Skip => Environment.GetEnvironmentVariable(ClientsVariable) is null
+        public ClientsTheoryAttribute() => Skip = Environment.GetEnvironmentVariable(ClientsVariable) is null
             ? "the client libraries are installed by ./build.sh test-long"
             : null;
     }

@@ -9,7 +9,7 @@ namespace CoreEngine.Cli.Tests.Server;
 
 public sealed class StockToolTests
 {
-    [InstalledFact("redis-cli", Packages = "redis-tools")]
+    [InstalledFact("redis-cli")]
     public async Task Redis_cli_reads_what_it_wrote()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
@@ -20,7 +20,7 @@ public sealed class StockToolTests
             "role:leader", await RunAsync(replica, "redis-cli", "INFO", "replication"), StringComparison.Ordinal);
     }
 
-    [InstalledFact("redis-cli", Packages = "redis-tools")]
+    [InstalledFact("redis-cli")]
     public async Task Redis_cli_changes_and_reads_the_document()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
@@ -30,7 +30,7 @@ public sealed class StockToolTests
         Assert.Equal("5", await RunAsync(replica, "redis-cli", "C.INCRBY", "visits", "5"));
     }
 
-    [InstalledFact("redis-benchmark", Packages = "redis-tools")]
+    [InstalledFact("redis-benchmark")]
     public async Task Redis_benchmark_runs_pipelined()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

@@ -139,17 +139,13 @@ public sealed class GrpcTests
     public void The_stream_has_the_path_that_earlier_releases_use() =>
         Assert.Equal("/coreengine.v1.Replica/Connect", CoreEngine.Clients.Wire.Replica.Connect.FullName);
 
-    [InstalledFact("node", Packages = "nodejs npm")]
+    [InstalledFact("node")]
     [Trait("Category", "Slow")]
     public Task Node_calls_a_command_and_a_query_with_the_proto_file() => CheckCallerAsync(static _ =>
         Task.FromResult<string[]>(["node", Path.Combine(SourceTree.Root, "out/grpc-client/call.mjs"), Proto]));
 
     /// <summary>Go's generator needs no compiler, and fails unless the file names a package.</summary>
-    [InstalledFact(
-        "protoc",
-        "grpc_python_plugin",
-        "protoc-gen-go",
-        Packages = "protobuf-compiler protobuf-compiler-grpc protoc-gen-go python3-grpcio python3-protobuf")]
+    [InstalledFact("protoc", "grpc_python_plugin", "protoc-gen-go")]
     [Trait("Category", "Slow")]
     public Task Python_calls_a_command_and_a_query_with_generated_stubs() => CheckCallerAsync(static async stubs =>
     {

@@ -19,7 +19,7 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Clients;
 
 /// <summary>Goal: the calls of other languages keep a replica's limits. Method: one real HTTP/2 connection.</summary>
-public sealed class UnaryTests : IAsyncLifetime, IDisposable
+public sealed class UnaryTests : IAsyncLifetime
 {
     private readonly ClientSite _site = new(1, static it => it.AddGroup<Notes>("notes"));
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
@@ -34,18 +34,13 @@ public sealed class UnaryTests : IAsyncLifetime, IDisposable
 
     private ReplicaBudget Budget => _site.ServerOf(1).Budget;
 
-    public Task InitializeAsync() => _site.Hosts.StartAllAsync();
+    public ValueTask InitializeAsync() => new(_site.Hosts.StartAllAsync());
 
-    public Task DisposeAsync()
-    {
-        Dispose();
-        return _site.DisposeAsync().AsTask();
-    }
-
-    public void Dispose()
+    public ValueTask DisposeAsync()
     {
         _channel.Dispose();
         _http.Dispose();
+        return _site.DisposeAsync();
     }
 
     [Fact]

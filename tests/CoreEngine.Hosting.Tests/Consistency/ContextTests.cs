@@ -21,7 +21,7 @@ public sealed class ContextTests : IAsyncLifetime
     private Group _group = null!;
     private Document _document = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _engines = await InMemoryCluster.StartAsync(
             1, static options => options with { Cluster = Cluster, ProposalTimeout = TimeSpan.FromMinutes(1) });
@@ -29,7 +29,7 @@ public sealed class ContextTests : IAsyncLifetime
         _document = await _engines[1].OpenDocumentAsync("likes", new DocumentOptions { Number = 7 });
     }
 
-    public async Task DisposeAsync() => await _engines.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _engines.DisposeAsync();
 
     [Fact]
     public void The_text_format_is_fixed()

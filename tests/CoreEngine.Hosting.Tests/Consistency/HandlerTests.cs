@@ -19,9 +19,9 @@ public sealed class HandlerTests : IAsyncLifetime
 {
     private readonly HostCluster _hosts = Create();
 
-    public Task InitializeAsync() => _hosts.StartAllAsync();
+    public ValueTask InitializeAsync() => new(_hosts.StartAllAsync());
 
-    public async Task DisposeAsync() => await _hosts.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _hosts.DisposeAsync();
 
     [Fact]
     public async Task Overlapping_calls_send_and_extend_the_token_of_their_own_request()

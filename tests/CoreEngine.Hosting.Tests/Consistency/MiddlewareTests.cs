@@ -10,7 +10,6 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Hosting.Tests.Consistency;
 

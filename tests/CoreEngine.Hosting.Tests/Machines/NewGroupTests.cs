@@ -6,18 +6,16 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Machines;
 
 /// <summary>A release adds a group after the cluster's machines have changed.</summary>
-public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
+public sealed class NewGroupTests : IAsyncLifetime
 {
     private readonly HostCluster _cluster;
     private string[] _release = ["old"];
 
     public NewGroupTests() => _cluster = new(4, engine => Array.ForEach(_release, it => engine.AddGroup<Tally>(it)));
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [SimulatedTheory]
     [Trait("Category", "Slow")]

@@ -35,7 +35,7 @@ public sealed class BrowserTests : IAsyncLifetime
         });
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _browser = await LaunchAsync();
         _page = await _browser.NewPageAsync();
@@ -43,8 +43,9 @@ public sealed class BrowserTests : IAsyncLifetime
         _page.PageError += (_, error) => _errors.Enqueue(error.Message);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
+        await _page.DisposeAsync();
         await _browser.DisposeAsync();
         Assert.Empty(_errors);
     }

@@ -6,7 +6,6 @@ using System.Threading.Tasks;
 using PuppeteerSharp;
 using PuppeteerSharp.Input;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Hosting.Tests.Monitoring;
 
@@ -14,7 +13,7 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 /// beside the test assembly.</summary>
 [Trait("Category", "Long")]
 [Collection(nameof(PrometheusTests))]
-public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
+public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const string Markup = "<img src=x onerror=window.ran=1>";
 
@@ -22,16 +21,15 @@ public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
     private readonly RunningSample _sample = new("Editor", 6200);
     private IBrowser _browser = null!;
 
-    public async Task InitializeAsync() => _browser = await BrowserTests.LaunchAsync();
+    public async ValueTask InitializeAsync() => _browser = await BrowserTests.LaunchAsync();
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
+        using IDisposable sample = _sample;
         await _browser.DisposeAsync();
         output.WriteLine(_sample.Log);
         Assert.Empty(_errors);
     }
-
-    public void Dispose() => _sample.Dispose();
 
     [ToolFact("chromium", "npm")]
     public async Task Two_tabs_share_text_and_cursors_and_lose_nothing_when_a_replica_is_killed()

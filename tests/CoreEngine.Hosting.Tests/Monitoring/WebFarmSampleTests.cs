@@ -10,7 +10,6 @@ using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using PuppeteerSharp;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Hosting.Tests.Monitoring;
 
@@ -18,7 +17,7 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 /// assembly.</summary>
 [Trait("Category", "Long")]
 [Collection(nameof(PrometheusTests))]
-public sealed class WebFarmSampleTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
+public sealed class WebFarmSampleTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const string Name = "<i>Ada</i>";
     private const string Markup = "<img src=x onerror=alert(1)>";
@@ -27,21 +26,20 @@ public sealed class WebFarmSampleTests(ITestOutputHelper output) : IAsyncLifetim
     private IBrowser _browser = null!;
     private IPage _page = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _browser = await BrowserTests.LaunchAsync();
         _page = await _browser.NewPageAsync();
         _page.DefaultTimeout = _page.DefaultNavigationTimeout = 90_000;
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
+        using IDisposable sample = _sample;
         await _page.DisposeAsync();
         await _browser.DisposeAsync();
         output.WriteLine(_sample.Log);
     }
-
-    public void Dispose() => _sample.Dispose();
 
     [ToolFact("chromium")]
     public async Task A_login_and_its_session_survive_a_kill_and_a_cut_off_instance_shows_its_age()

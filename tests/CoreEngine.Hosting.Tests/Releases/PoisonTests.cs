@@ -29,9 +29,9 @@ public sealed partial class PoisonTests : IAsyncLifetime
 
     private IGroup<Till> First => _cluster.Group<Till>();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => _cluster?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+    public ValueTask DisposeAsync() => _cluster?.DisposeAsync() ?? ValueTask.CompletedTask;
 
     [SimulatedTheory]
     [InlineData(StateKind.Memory, false)]

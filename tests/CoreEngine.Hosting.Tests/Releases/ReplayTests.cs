@@ -57,9 +57,9 @@ public sealed partial class ReplayTests : IAsyncLifetime
         Shipped = 1,
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [SimulatedTheory]
     [InlineData(1)]

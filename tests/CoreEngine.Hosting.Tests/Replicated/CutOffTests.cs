@@ -19,14 +19,14 @@ public sealed class CutOffTests : IAsyncLifetime
 
     private Group Follower => _groups[(Leader.Replica % 3) + 1];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await InMemoryCluster.StartAsync();
         _groups = await _cluster.OpenGroupAsync("theatre", static () => new Theatre());
         await HoldAsync(1);
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [SimulatedTheory]
     [InlineData(false)]

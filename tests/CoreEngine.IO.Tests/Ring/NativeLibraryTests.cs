@@ -17,7 +17,7 @@ public class NativeLibraryTests
     /// <summary>Of glibc: the runtime's own libraries need it. native/README.md names it too.</summary>
     private static readonly Version Oldest = new(2, 27);
 
-    [InstalledFact("cmake", "cc", Packages = "cmake gcc")]
+    [InstalledFact("cmake", "cc")]
     [Trait("Category", "Slow")]
     public async Task Native_TheTestProgramFindsNothing_UnderSanitizers()
     {
@@ -30,7 +30,7 @@ public class NativeLibraryTests
         Assert.EndsWith("0 failures", output.TrimEnd(), StringComparison.Ordinal);
     }
 
-    [InstalledFact("cmake", "cc", Packages = "cmake gcc")]
+    [InstalledFact("cmake", "cc")]
     public void Native_NeedsNoNewerLibcThanTheRuntime()
     {
         // The names of the versions are text in the file, and the loader refuses the file when it lacks one of them.

@@ -1,15 +1,15 @@
 using System;
 using System.Collections.Concurrent;
-using System.Linq;
+using System.Reflection;
 using CoreEngine.IO.Fabric;
 using Xunit;
-using Xunit.Abstractions;
 using Xunit.Sdk;
+using Xunit.v3;
 
 namespace CoreEngine.IO.Tests.Transport;
 
 /// <summary>A test of a suite that is skipped, with the reason, where its transport cannot be had.</summary>
-[XunitTestCaseDiscoverer("CoreEngine.IO.Tests.Transport.ConformanceDiscoverer", "CoreEngine.IO.Tests")]
+[XunitTestCaseDiscoverer(typeof(ConformanceDiscoverer))]
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class ConformanceFactAttribute : FactAttribute;
 
@@ -54,40 +54,16 @@ public sealed class FabricFactAttribute : FactAttribute
     public string Provider { get; }
 }
 
-/// <summary>Makes the test cases of <see cref="ConformanceFactAttribute"/>; the runner finds it by name.</summary>
-public sealed class ConformanceDiscoverer(IMessageSink sink) : FactDiscoverer(sink)
+/// <summary>Makes the test cases of <see cref="ConformanceFactAttribute"/>.</summary>
+public sealed class ConformanceDiscoverer : FactDiscoverer
 {
-    private readonly IMessageSink _sink = sink;
-
     /// <inheritdoc/>
     protected override IXunitTestCase CreateTestCase(
-        ITestFrameworkDiscoveryOptions discoveryOptions, ITestMethod testMethod, IAttributeInfo factAttribute) =>
-        new ConformanceTestCase(_sink, discoveryOptions.MethodDisplayOrDefault(),
-            discoveryOptions.MethodDisplayOptionsOrDefault(), testMethod);
-}
-
-/// <summary>One test, or the reason why not.</summary>
-public sealed class ConformanceTestCase : XunitTestCase
-{
-    /// <summary>For the runner, which restores it from text.</summary>
-    [Obsolete("For the runner alone.")]
-    public ConformanceTestCase()
+        ITestFrameworkDiscoveryOptions discoveryOptions, IXunitTestMethod testMethod, IFactAttribute factAttribute)
     {
-    }
-
-    /// <summary>Made by the discoverer.</summary>
-    public ConformanceTestCase(
-        IMessageSink sink, TestMethodDisplay display, TestMethodDisplayOptions options, ITestMethod method)
-        : base(sink, display, options, method)
-    {
-    }
-
-    /// <inheritdoc/>
-    protected override string? GetSkipReason(IAttributeInfo factAttribute)
-    {
-        IAttributeInfo? needs =
-            TestMethod.TestClass.Class.GetCustomAttributes(typeof(NeedsFabricAttribute)).FirstOrDefault();
-        string? provider = needs?.GetNamedArgument<string>(nameof(NeedsFabricAttribute.Provider));
-        return provider is null ? base.GetSkipReason(factAttribute) : NeedsFabricAttribute.ReasonOf(provider);
+        string? provider = testMethod.TestClass.Class.GetCustomAttribute<NeedsFabricAttribute>()?.Provider;
+        string? reason = provider is null ? null : NeedsFabricAttribute.ReasonOf(provider);
+        return base.CreateTestCase(
+            discoveryOptions, testMethod, reason is null ? factAttribute : new FactAttribute { Skip = reason });
     }
 }

@@ -7,7 +7,6 @@ using CoreEngine.Protocol.Crdt.Reconciliation;
 using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Wire;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Protocol.Tests.Crdt;
 

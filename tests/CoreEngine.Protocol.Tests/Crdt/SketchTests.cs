@@ -4,7 +4,6 @@ using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Reconciliation;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Protocol.Tests.Crdt;
 

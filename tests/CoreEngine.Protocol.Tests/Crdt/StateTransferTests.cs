@@ -1,7 +1,6 @@
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Sync;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Protocol.Tests.Crdt;
 

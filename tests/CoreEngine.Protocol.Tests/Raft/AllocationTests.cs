@@ -5,7 +5,6 @@ using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using CoreEngine.Protocol.Wire;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Protocol.Tests.Raft;
 

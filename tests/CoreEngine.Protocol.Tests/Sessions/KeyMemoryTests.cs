@@ -5,7 +5,6 @@ using System.Linq;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Protocol.Tests.Sessions;
 

@@ -9,7 +9,6 @@ using CoreEngine.Model;
 using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Tests.Outbox;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Recipes.Tests.Histories;
 

@@ -64,7 +64,7 @@ public class PostgresSinkTests
 
         // PostgreSQL refuses a zero byte in text.
         cluster.Dispatch(new SqlEffectSink(cluster.Id, 1, () => Connect(server), (effect, transaction, token) =>
-            Record.ExceptionAsync(() => MailDatabase.InsertAsync(effect, transaction, token))));
+            Record.ExceptionAsync(() => MailDatabase.InsertAsync(effect, transaction, token)).AsTask()));
 
         _ = await cluster.UntilStatusAsync(status => status is { PendingEffects: 2, ParkedEffects: 2 });
         Assert.Equal("d1 a1 a2", await server.ExecuteAsync(Texts));

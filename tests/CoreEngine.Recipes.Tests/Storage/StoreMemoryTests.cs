@@ -4,7 +4,6 @@ using System.Threading.Tasks;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Recipes.Tests.Sharding;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Recipes.Tests.Storage;
 

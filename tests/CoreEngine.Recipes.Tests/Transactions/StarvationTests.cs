@@ -6,7 +6,6 @@ using CoreEngine.Model;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Recipes.Transactions;
 using Xunit;
-using Xunit.Abstractions;
 using static CoreEngine.Recipes.Tests.Transactions.FakeBank;
 
 namespace CoreEngine.Recipes.Tests.Transactions;

@@ -8,7 +8,6 @@ using CoreEngine.Model;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Simulation.Tests.Checkers;
 

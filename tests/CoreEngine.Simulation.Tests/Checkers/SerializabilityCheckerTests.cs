@@ -8,7 +8,6 @@ using System.Text;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Simulation.Tests.Checkers;
 

@@ -6,7 +6,6 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Scenarios;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;
 

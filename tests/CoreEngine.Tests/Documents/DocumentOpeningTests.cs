@@ -39,8 +39,8 @@ public sealed class DocumentOpeningTests
     {
         await using Cluster cluster = await Cluster.OpenAsync(2);
         _ = await OpenAsync(cluster, 2, default);
-        Exception?[] errors = await Task.WhenAll(Enumerable.Range(20, 8).Select(
-            number => Record.ExceptionAsync(() => Open(cluster, (uint)(1 + (number % 2)), "raced", (uint)number))));
+        Exception?[] errors = await Task.WhenAll(Enumerable.Range(20, 8).Select(number =>
+            Record.ExceptionAsync(() => Open(cluster, (uint)(1 + (number % 2)), "raced", (uint)number)).AsTask()));
         Assert.Single(errors, static error => error is null);
         Assert.Equal(7, errors.Count(static error => error is EngineOpenException { InnerException: null }));
     }

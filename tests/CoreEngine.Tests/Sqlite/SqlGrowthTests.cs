@@ -24,9 +24,9 @@ public sealed class SqlGrowthTests : IAsyncLifetime
     private readonly SqlReplica?[] _databases = new SqlReplica?[4];
     private SnapshotOptions _snapshots = new() { KeptLogBytes = 1 };
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_cluster.Running.ToArray().Select(StopAsync));
         await _cluster.DisposeAsync();

@@ -9,30 +9,29 @@ using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Yjs.Format;
 using Xunit;
-using Xunit.Abstractions;
 using static CoreEngine.Yjs.Tests.Format.Updates;
 
 namespace CoreEngine.Yjs.Tests.Format;
 
 public sealed class OracleTests(ITestOutputHelper output)
 {
-    [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [InstalledFact("node", "npm")]
     [Trait("Category", "Slow")]
     public Task Random_histories_merge_and_answer_as_in_Yjs() => CheckHistoriesAsync(1, 20);
 
-    [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [InstalledFact("node", "npm")]
     [Trait("Category", "Long")]
     public Task Many_random_histories_merge_and_answer_as_in_Yjs() => CheckHistoriesAsync(1000, 500);
 
-    [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [InstalledFact("node", "npm")]
     [Trait("Category", "Slow")]
     public Task Damaged_updates_that_pass_validation_load_in_Yjs() => CheckDamageAsync(1, 2);
 
-    [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [InstalledFact("node", "npm")]
     [Trait("Category", "Long")]
     public Task Many_damaged_updates_that_pass_validation_load_in_Yjs() => CheckDamageAsync(1000, 100);
 
-    [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [InstalledFact("node", "npm")]
     public async Task Yjs_throws_on_the_updates_that_are_refused_for_that_reason()
     {
         string[] errors = await AskAsync("load", ValidationTests.Fatal.Select(static one => new[] { Hex(one.Hex) }));

@@ -7,7 +7,7 @@ namespace CoreEngine.Yjs.Tests.Rooms;
 
 public sealed class RealClientTests
 {
-    [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [InstalledFact("node", "npm")]
     [Trait("Category", "Slow")]
     public async Task Clients_converge_through_offline_edits_a_stopped_replica_and_a_large_paste()
     {

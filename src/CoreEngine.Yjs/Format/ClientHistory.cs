@@ -16,6 +16,9 @@ internal sealed class ClientHistory(bool keepsDeleted)
 
     private readonly SortedSet<Run> _runs = new(ByClock);
 
+    /// <summary>The end of the last run. Most runs start here, and then need no search for overlaps.</summary>
+    private int _end;
+
     /// <summary>Includes collected and deleted structs, and may include clocks not yet received.</summary>
     internal SortedSet<(int Start, int End)> Deleted { get; } = new(ByRange);
 
@@ -112,7 +115,10 @@ internal sealed class ClientHistory(bool keepsDeleted)
     {
         using SortedSet<(int Start, int End)>.Enumerator deleted = Deleted.GetEnumerator();
         (int Start, int End) range = default;
-        foreach (Run run in _runs.GetViewBetween(At(Math.Min(clock, int.MaxValue - 1)), At(int.MaxValue - 1)))
+
+        // A view compares each run with its bounds.
+        const int Last = int.MaxValue - 1;
+        foreach (Run run in clock == 0 ? _runs : _runs.GetViewBetween(At(Math.Min(clock, Last)), At(Last)))
         {
             for (int start = Math.Max(clock, run.Start), end; start < run.End; start = end)
             {
@@ -133,12 +139,12 @@ internal sealed class ClientHistory(bool keepsDeleted)
     private Run Retained(Run run, bool isDeleted) => run.WithoutContent(isDeleted && !keepsDeleted);
 
     private Run? FirstIn(int start, int end) =>
-        start < _runs.Max?.End ? _runs.GetViewBetween(At(start), At(end - 1)).Min : null;
+        start < _end ? _runs.GetViewBetween(At(start), At(end - 1)).Min : null;
 
     /// <summary>Adds a run that fills a gap, or lies within one other run.</summary>
     private void Put(Run run)
     {
-        if (_runs.TryGetValue(run, out Run? replaced))
+        if (run.Start < _end && _runs.TryGetValue(run, out Run? replaced))
         {
             _runs.Remove(replaced);
             if (replaced.Start < run.Start)
@@ -153,6 +159,7 @@ internal sealed class ClientHistory(bool keepsDeleted)
         }
 
         _runs.Add(run);
+        _end = Math.Max(_end, run.End);
         for (Run? next = run; next?.Start <= Clock && Clock < next.End; next = FirstIn(Clock, int.MaxValue))
         {
             Clock = next.End;

@@ -6,14 +6,19 @@ namespace CoreEngine.Yjs.Format;
 /// <summary>Writes what <see cref="Lib0Reader"/> reads.</summary>
 internal static class Lib0Writer
 {
+    private const int NumberBytesMax = 9;
+
     internal static void WriteNumber(this ArrayBufferWriter<byte> writer, long value)
     {
+        Span<byte> bytes = writer.GetSpan(NumberBytesMax);
+        int length = 0;
         for (; value >= 0x80; value >>= 7)
         {
-            writer.Write([(byte)((value & 0x7F) | 0x80)]);
+            bytes[length++] = (byte)((value & 0x7F) | 0x80);
         }
 
-        writer.Write([(byte)value]);
+        bytes[length] = (byte)value;
+        writer.Advance(length + 1);
     }
 
     /// <summary>Writes a byte array, or a string's UTF-8, after its length.</summary>

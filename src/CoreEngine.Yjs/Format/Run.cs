@@ -38,8 +38,6 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
 
     internal int Length => End - Start;
 
-    internal int ContentLength => Kind > Kind.Deleted ? Length : 0;
-
     /// <summary>An estimate, with a typical header.</summary>
     internal long EncodedBytes => 12L + Parent.Length + (Kind == Kind.String
         ? Encoding.UTF8.GetByteCount(Characters)

@@ -34,11 +34,13 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
     /// <summary>Adds an update that passed validation. Returns false if it brought nothing new.</summary>
     internal bool Add(ReadOnlySpan<byte> update)
     {
+        // The first update is usually a room's union, which a rebuild would not shrink.
+        long cost = _clients.Count == 0 ? -2L * update.Length : update.Length;
         bool changed;
         using (ReserveFor(update))
         {
             changed = Merge(update, apply: true);
-            _bytesUntilRebuild -= changed ? update.Length : 0;
+            _bytesUntilRebuild -= changed ? cost : 0;
         }
 
         if (_bytesUntilRebuild < 0)
@@ -63,6 +65,11 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
     /// <returns>A valid update's new clocks and deletions, or null if it contradicts nothing.</returns>
     internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update, HashSet<long>? otherTexts = null)
     {
+        if (_clients.Count == 0)
+        {
+            return null;
+        }
+
         using IDisposable? memory = ReserveFor(update);
         List<Run> runs = [];
         _ = YjsUpdate.Read(update, runs, null);
@@ -253,16 +260,16 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
 
     private byte[] Encode(Dictionary<long, int> known)
     {
-        List<List<Run>> missing = [.. _clients
-            .Select(pair => pair.Value.From(known.GetValueOrDefault(pair.Key)).ToList())
-            .Where(runs => runs.Count > 0)];
+        List<Run[]> missing = [.. _clients
+            .Select(pair => pair.Value.From(known.GetValueOrDefault(pair.Key)).ToArray())
+            .Where(runs => runs.Length > 0)];
         long bytes = missing.Sum(static runs => runs.Sum(static run => run.EncodedBytes));
         using IDisposable? memory = reserve?.Invoke(EncodingFactor * bytes);
 
         // The margin for clients and deletions usually saves the buffer from doubling.
         var writer = new ArrayBufferWriter<byte>((int)(bytes * 9 / 8) + 1);
         writer.WriteNumber(missing.Count);
-        foreach (List<Run> runs in missing)
+        foreach (Run[] runs in missing)
         {
             WriteClient(writer, runs);
         }
@@ -280,21 +287,21 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         return writer.WrittenSpan.ToArray();
     }
 
-    private static void WriteClient(ArrayBufferWriter<byte> writer, List<Run> runs)
+    private static void WriteClient(ArrayBufferWriter<byte> writer, Run[] runs)
     {
-        var structs = new ArrayBufferWriter<byte>();
+        (ArrayBufferWriter<byte> structs, ArrayBufferWriter<char> text) = (new(), new());
         int count = 0;
-        for (int first = 0, next = 1; next <= runs.Count; next++)
+        for (int first = 0, next = 1; next <= runs.Length; next++)
         {
-            if (next < runs.Count && runs[next].Continues(runs[next - 1]))
+            if (next < runs.Length && runs[next].Continues(runs[next - 1]))
             {
                 continue;
             }
 
-            WriteStruct(structs, runs[first..next]);
+            WriteStruct(structs, runs.AsSpan(first..next), text);
             first = next;
             count++;
-            if (next < runs.Count && runs[next - 1].End < runs[next].Start)
+            if (next < runs.Length && runs[next - 1].End < runs[next].Start)
             {
                 Write(structs, ((long)Kind.Skip, runs[next].Start - runs[next - 1].End));
                 count++;
@@ -306,12 +313,14 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         writer.Write(structs.WrittenSpan);
     }
 
-    private static void WriteStruct(ArrayBufferWriter<byte> writer, List<Run> runs)
+    /// <param name="text">A buffer to reuse.</param>
+    private static void WriteStruct(ArrayBufferWriter<byte> writer, Span<Run> runs, ArrayBufferWriter<char> text)
     {
         Run first = runs[0];
         int flags = (first.Origin != Run.None ? YjsUpdate.OriginFlag : 0) | (first.HasKey ? YjsUpdate.KeyFlag : 0)
             | (first.RightOrigin != Run.None ? YjsUpdate.RightOriginFlag : 0);
-        writer.Write([(byte)(flags | (int)first.Kind)]);
+        writer.GetSpan(1)[0] = (byte)(flags | (int)first.Kind);
+        writer.Advance(1);
         Write(writer, first.Origin);
         Write(writer, first.RightOrigin);
         writer.Write(first.Parent);
@@ -323,7 +332,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         if (first.Kind == Kind.String)
         {
             // Half a surrogate pair becomes U+FFFD, which keeps the length, as it does when Yjs splits a pair.
-            var text = new ArrayBufferWriter<char>(runs[^1].End - first.Start);
+            text.ResetWrittenCount();
             foreach (Run run in runs)
             {
                 text.Write(run.Characters);

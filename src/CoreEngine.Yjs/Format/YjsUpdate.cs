@@ -90,13 +90,9 @@ internal static class YjsUpdate
             reader.Require(clients.Add(client), "a client's structs are listed twice");
             for (; structs > 0 && reader.Error is null; structs--)
             {
-                Run run = ReadStruct(ref reader, client, clock, keepsText: runs is not null);
-                clock = run.End;
-                if (run.Kind != Kind.Skip)
-                {
-                    clocks += run.ContentLength;
-                    runs?.Add(run);
-                }
+                (Kind kind, int end) = ReadStruct(ref reader, client, clock, runs);
+                clocks += kind is > Kind.Deleted and not Kind.Skip ? end - clock : 0;
+                clock = end;
             }
         }
 
@@ -136,14 +132,17 @@ internal static class YjsUpdate
         return reader.Error is null ? start + (int)length : start;
     }
 
-    private static Run ReadStruct(ref Lib0Reader reader, long client, int clock, bool keepsText)
+    /// <param name="runs">Gets the struct, unless it is a gap. Null only validates it.</param>
+    private static (Kind Kind, int End) ReadStruct(ref Lib0Reader reader, long client, int clock, List<Run>? runs)
     {
         byte info = reader.ReadByte();
         var kind = (Kind)(info & 0x1F);
         if (kind is Kind.Collected or Kind.Skip)
         {
             reader.Require(info == (byte)kind, "a struct that is not an item has an item's flags");
-            return new Run(client, clock, EndOf(ref reader, clock, reader.ReadNumber()), kind);
+            int last = EndOf(ref reader, clock, reader.ReadNumber());
+            (kind == Kind.Skip ? null : runs)?.Add(new Run(client, clock, last, kind));
+            return (kind, last);
         }
 
         (long, int) origin = (info & OriginFlag) != 0 ? ReadReference(ref reader, client, clock) : Run.None;
@@ -155,16 +154,18 @@ internal static class YjsUpdate
         int units = Encoding.UTF8.GetCharCount(text);
         (byte[] values, int[] bounds) = kind is Kind.String or Kind.Deleted ? ([], []) : ReadValues(ref reader, kind);
         long length = kind == Kind.Deleted ? reader.ReadNumber() : Math.Max(units, bounds.Length - 1);
-        return new Run(client, clock, EndOf(ref reader, clock, length), kind)
+        int end = EndOf(ref reader, clock, length);
+        runs?.Add(new Run(client, clock, end, kind)
         {
             Origin = origin,
             RightOrigin = right,
             Parent = parent,
             HasKey = hasKey,
-            Text = keepsText ? Encoding.UTF8.GetString(text) : "",
+            Text = Encoding.UTF8.GetString(text),
             Values = values,
             Bounds = bounds,
-        };
+        });
+        return (kind, end);
     }
 
     private static (long, int) ReadReference(ref Lib0Reader reader, long client, int clock)

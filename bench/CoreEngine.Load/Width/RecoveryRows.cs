@@ -64,10 +64,18 @@ internal static class RecoveryRows
     private static async Task<Opened> OpenStoreAsync(Engine engine, EngineOptions options)
     {
         ShardedStore store = await ShardedStore.OpenAsync(engine, Name);
-        return new(
-            rows => StoreRows.FillAsync(store, rows),
-            async rows => await store.GetAsync(StoreRows.KeyOf(rows - 1)) is not null,
-            store);
+        return new(rows => StoreRows.FillAsync(store, rows), HasAsync, store);
+
+        // Another replica could answer the read.
+        async Task<bool> HasAsync(int rows)
+        {
+            while (store.GetLocalRanges().Sum(static range => range.Keys) < rows)
+            {
+                await Task.Delay(5);
+            }
+
+            return await store.GetAsync(StoreRows.KeyOf(rows - 1)) is not null;
+        }
     }
 
     private static async Task<Opened> OpenDocumentAsync(Engine engine, EngineOptions options)

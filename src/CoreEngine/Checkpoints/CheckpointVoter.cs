@@ -22,6 +22,9 @@ internal sealed class CheckpointVoter(
     /// <summary>Followers request a checkpoint after this many periods, in case the leader does not.</summary>
     private const int FollowerPeriods = 3;
 
+    /// <summary>Raft has no liars, so its votes are spaced only to let waiting proofs share a checkpoint.</summary>
+    private const long RaftVotePauseNs = 5_000_000;
+
     private readonly GroupKeys _keys = group.Options.Keys!;
 
     /// <summary>Written on the state machine's thread, and copied once its batch is complete.</summary>
@@ -151,7 +154,8 @@ internal sealed class CheckpointVoter(
             && (slot != OutboxSlot.Vote || outbox.HasReached(_voteAtNs)))
         {
             // The next round needs this one's votes, so spacing them limits the checkpoints that a liar can cause.
-            _voteAtNs = group.Shard.Now + outbox.HeartbeatNs;
+            long pauseNs = ledger.IsByzantine ? outbox.HeartbeatNs : long.Min(outbox.HeartbeatNs, RaftVotePauseNs);
+            _voteAtNs = group.Shard.Now + pauseNs;
             outbox.Propose(slot, CheckpointEntries.Vote(_keys.Replica, signer, round.Ring, checkpoint, digest));
         }
     }

@@ -103,7 +103,7 @@ internal sealed class GroupCheckpoints : IGroupStage
         var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
         Action start = isPrivate
             ? () => signed.Outcomes.Add(coordinate, done, mustHaveRun)
-            : () => signed.Proofs.Add(coordinate, done, mustHaveRun);
+            : () => signed.Proofs.Add(coordinate, done, mustHaveRun, isPrivate: false);
         runtime.Inbox.Post(start, reason => done.SetResult(new ProofResult(null, reason)));
         return new(done.Task.WaitAsync(token));
     }

@@ -32,7 +32,7 @@ internal sealed class OutcomeRequests(
 
     internal bool IsBusy => _waiting.Count > 0 || signer.Commands.IsBusy;
 
-    /// <inheritdoc cref="ProofRequests.Add"/>
+    /// <param name="requiresExecution">Refuses an entry that is known to have been refused or a repeat.</param>
     internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool requiresExecution)
     {
         if (_waiting.Count == WaitersMax)
@@ -108,7 +108,7 @@ internal sealed class OutcomeRequests(
     private Task<ProofResult> Prove(LineCoordinate coordinate, bool requiresExecution)
     {
         var commit = new TaskCompletionSource<ProofResult>();
-        proofs.Add(coordinate, commit, requiresExecution);
+        proofs.Add(coordinate, commit, requiresExecution, isPrivate: true);
         return commit.Task;
     }
 

@@ -33,7 +33,9 @@ internal sealed class ProofRequests(
     internal bool NeedsThreshold { get; private set; }
 
     /// <param name="requiresExecution">Refuses an entry that is known to have been refused or a repeat.</param>
-    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool requiresExecution)
+    /// <param name="isPrivate">The caller needs no path, because it has a quorum sign the command itself.</param>
+    internal void Add(
+        LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool requiresExecution, bool isPrivate)
     {
         if (_waiting.Count == WaitersMax)
         {
@@ -42,7 +44,8 @@ internal sealed class ProofRequests(
         }
 
         long deadlineNs = group.Shard.Now + group.Shard.ProposalTimeoutNs;
-        _waiting.Add(new Request(coordinate, done, deadlineNs) { RequiresExecution = requiresExecution });
+        _waiting.Add(
+            new Request(coordinate, done, deadlineNs) { RequiresExecution = requiresExecution, IsPrivate = isPrivate });
     }
 
     internal void Step(CheckpointRound? certified)
@@ -112,6 +115,15 @@ internal sealed class ProofRequests(
             return;
         }
 
+        // The rest of the leaf can take a disk read for each of its entries.
+        request.IsPrivate &= index > group.Frontiers.Trimmed;
+        if (request.IsPrivate)
+        {
+            var alone = new InclusionProof(index, [], [], round.Certificate!, signature);
+            _building = (request, new LeafLoader(group, new HistoryLeaf(index), index), alone);
+            return;
+        }
+
         HistoryLeaf leaf = prefix is null ? new HistoryLeaf(first) : HistoryLeaf.Read(prefix.Bytes)!;
         var proof = new InclusionProof(index, [], history.PathOf(number, round.Version), round.Certificate!, signature);
         _building = (request, new LeafLoader(group, leaf, round.Own.Index), proof);
@@ -148,7 +160,7 @@ internal sealed class ProofRequests(
         _building = null;
         proof = proof with { Leaf = loader.Leaf.Bytes.ToArray() };
         ulong wanted = request.Coordinate.LeaderEpoch;
-        if (!proof.LeadsToRoot)
+        if (request.IsPrivate ? loader.Leaf.Next == proof.Index : !proof.LeadsToRoot)
         {
             request.Refuse(RefusalCode.ProofUnavailable);
         }
@@ -179,6 +191,9 @@ internal sealed class ProofRequests(
         internal TaskCompletionSource<ProofResult> Done => done;
 
         internal bool RequiresExecution { get; init; }
+
+        /// <summary>Only its own entry is loaded. Cleared if that is trimmed, and only a snapshot has it.</summary>
+        internal bool IsPrivate { get; set; }
 
         internal long DeadlineNs { get; set; } = deadlineNs;
 

@@ -79,7 +79,7 @@ public sealed class TlsRefusalTests : IDisposable
     {
         var damaged = new X509Extension("2.5.29.17", [0x30, 0x7F, 1, 2, 3], critical: false);
         PemPair pair = _trial.Authority.Issue([], TrialCluster.Begin, TrialCluster.End, damaged);
-        Accepting(HelloRefusal.TlsFailed, "certificates of this cluster", pair);
+        Accepting(HelloRefusal.CertificateUntrusted, "from this cluster's CA", pair);
     }
 
     /// <summary>The right certificate, but it does not want ours: no replica. The dialer lives on.</summary>

@@ -146,6 +146,12 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     /// <param name="inject">What is to fail, in strace's words.</param>
     private static async Task FailAsync(Stage stage, ServerProcess replica, string inject)
     {
+        // The failure must hit the log. A new member stores its record first, and would write that one again.
+        string record = Path.Combine(replica.DataDirectory, "membership");
+        await stage.Cluster.WaitAsync(
+            _ => File.ReadAllLines(record).All(static it => !it.Contains("\"CountedFor\":0", StringComparison.Ordinal)),
+            "the members did not list their groups");
+        await stage.Load.GoesOnAsync();
         using Strace trace = await CallTrace.AttachAsync(
             replica.ProcessId(), stage.Scratch.Sub("calls"), Writes, inject);
         int code = await replica.ExitAsync();

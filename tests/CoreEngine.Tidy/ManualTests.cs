@@ -58,6 +58,7 @@ public class ManualTests
         IEnumerable<string> assemblies = Repository.ProductProjects
             .Select(project => Repository.AssemblyOf(Path.GetFileNameWithoutExtension(project)))
             .Concat(Directory.GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "System.*.dll"))
+            .Concat(Directory.GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "Microsoft.Extensions.*.dll"))
             .Concat(Directory.GetFiles(AspNetDirectory, "Microsoft.*.dll"))
             .Append(typeof(Medallion.Threading.IDistributedLock).Assembly.Location)
             .Append(typeof(Microsoft.Data.Sqlite.SqliteConnection).Assembly.Location);

@@ -29,6 +29,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
 
     private readonly long _started = time.GetTimestamp();
     private readonly ILogger _logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
+    private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private BackupFolder? _folder;
     private string _cause = "none has failed";
 
@@ -52,16 +53,24 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
     private TimeSpan Age => Uptime - TimeSpan.FromTicks(Volatile.Read(ref _goodTicks));
 
     /// <summary>A destination can ignore the cancellation, or block the thread that delivers it.</summary>
-    public override Task StopAsync(CancellationToken cancellationToken) => Task.WhenAny(
-        Task.Run(() => base.StopAsync(cancellationToken), CancellationToken.None),
-        Ambient.Delay(StopTimeout, CancellationToken.None));
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        _ = await Task.WhenAny(
+            Task.Run(() => base.StopAsync(cancellationToken), CancellationToken.None),
+            Ambient.Delay(StopTimeout, CancellationToken.None)).ConfigureAwait(false);
+        _ = _stopped.TrySetResult();
+    }
 
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken) =>
         Task.FromResult(_hasHung || _keepsFailing || Age > 2 * Schedule?.Interval
             ? HealthCheckResult.Degraded($"No good backup for {Age.TotalSeconds:0} seconds: {_cause}")
             : HealthCheckResult.Healthy());
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    /// <summary>The host waits for this task when it stops, so it must not hang with the destination.</summary>
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        Task.WhenAny(RunAsync(stoppingToken), _stopped.Task).Unwrap();
+
+    private async Task RunAsync(CancellationToken stoppingToken)
     {
         if (Schedule is not { } schedule)
         {

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Concurrent;
 using System.IO;
 using System.Linq;
 using System.Threading;
@@ -23,7 +22,6 @@ namespace CoreEngine.Hosting;
 /// on the local disk, once, and for a moment before a lone replica bootstraps.</remarks>
 internal sealed class EngineService(IServiceProvider services) : IHostedLifecycleService
 {
-    private readonly ConcurrentDictionary<string, bool> _creating = new();
     private Engine? _engine;
 
     internal Group[] Groups { get; private set; } = [];
@@ -89,26 +87,6 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     {
         await Task.WhenAll(Locks.Select(locks => locks.StopAsync(cancellationToken))).ConfigureAwait(false);
         await (_engine?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
-    }
-
-    /// <summary>The container cannot see a cycle that passes through a factory, and would hang.</summary>
-    internal TMachine CreateMachine<TMachine>(string name)
-        where TMachine : class
-    {
-        if (!_creating.TryAdd(name, true))
-        {
-            throw new InvalidOperationException(
-                $"{typeof(TMachine).Name} depends on its own group '{name}'. Propose commands from another service.");
-        }
-
-        try
-        {
-            return services.GetRequiredKeyedService<TMachine>(name);
-        }
-        finally
-        {
-            _ = _creating.TryRemove(name, out _);
-        }
     }
 
     internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) =>

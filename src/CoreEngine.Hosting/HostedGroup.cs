@@ -22,7 +22,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
         Engine engine = services.GetRequiredService<Engine>();
-        TMachine machine = services.GetRequiredService<EngineService>().CreateMachine<TMachine>(name);
+        TMachine machine = Create<TMachine>(services, name);
         string prefix = $"{settings.Path}:Groups:{name}:";
         GroupOptions options = settings.Groups[name] with
         {
@@ -45,5 +45,22 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
         }));
         opened.Group.HostStopping = services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
         return opened;
+    }
+
+    /// <summary>The container finds a cycle, but names only the type at which it closed.</summary>
+    private static TMachine Create<TMachine>(IServiceProvider services, string name)
+        where TMachine : class
+    {
+        try
+        {
+            return services.GetRequiredKeyedService<TMachine>(name);
+        }
+        catch (InvalidOperationException error) when (error.Message.Contains("circular", StringComparison.Ordinal))
+        {
+            throw new InvalidOperationException(
+                $"{typeof(TMachine).Name} cannot be created for the group '{name}'. {error.Message} If it depends on "
+                + "its own group, propose commands from another service.",
+                error);
+        }
     }
 }

@@ -348,7 +348,7 @@ public sealed partial class Group
     {
         token.ThrowIfCancellationRequested();
         return _runtime.Sessions.Rows is RowMachine rows
-            ? RowQueries.RunAsync(this, rows, query, argument, level, slot, token)
+            ? RowQueries.RunAsync<TMachine, TArgument, TResult>(this, new(rows, query, argument, slot), level, token)
             : QueryBetweenBatches(query, argument, level, token);
     }
 

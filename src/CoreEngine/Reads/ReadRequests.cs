@@ -38,6 +38,15 @@ internal interface IReadRequest : IResumable
     bool TryAbandon(in Refusal refusal);
 }
 
+/// <summary>A query of a state whose versions any thread can read.</summary>
+internal interface IVersionQuery<in TArgument, out TResult>
+{
+    /// <summary>On the state machine's thread.</summary>
+    object Capture(TArgument argument);
+
+    TResult Read(object version, TArgument argument);
+}
+
 /// <summary>A pooled query: the application's delegate, its argument and its result.</summary>
 /// <remarks>A cancelled or abandoned query is not pooled again: the loop may still hold it.</remarks>
 internal sealed class QuerySource<TMachine, TArgument, TResult>
@@ -53,6 +62,12 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
     private CancellationTokenRegistration _registration;
     private Func<TMachine, TArgument, TResult>? _query;
     private TArgument? _argument;
+
+    /// <summary>Set if the state machine's thread only captures a version, which the caller's worker then reads.
+    /// </summary>
+    private IVersionQuery<TArgument, TResult>? _later;
+    private object? _version;
+    private ExecutionContext? _context;
     private QueryResult<TResult> _result;
     private Exception? _error;
     private Refusal _abandonedFor;
@@ -79,6 +94,15 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         source._argument = argument;
         source.Level = level;
         source.Mode = BlockingCall.Mode;
+        return source;
+    }
+
+    /// <summary>The query runs just before its caller resumes, on that thread and in the caller's context.</summary>
+    internal static QuerySource<TMachine, TArgument, TResult> Rent(
+        IVersionQuery<TArgument, TResult> query, TArgument argument, Read level)
+    {
+        QuerySource<TMachine, TArgument, TResult> source = Rent(static (_, _) => default!, argument, level);
+        (source._later, source._context) = (query, ExecutionContext.Capture());
         return source;
     }
 
@@ -109,6 +133,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
 
         try
         {
+            _version = _later?.Capture(_argument!);
             _result = new QueryResult<TResult>(point, _query!((TMachine)machine, _argument!));
         }
         catch (Exception error)
@@ -153,6 +178,14 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         _ = _registration.Unregister();
         ReadResult point = _result.Point;
         _monitor?.EndRead(_group!, _start, Level.Level, point.Refusal.Code, point.IsGranted ? point.Index : 0);
+        if (_version is not null && point.IsGranted)
+        {
+            ExecutionContext.Run(
+                _context ?? ExecutionContext.Capture()!,
+                static source => ((QuerySource<TMachine, TArgument, TResult>)source!).ReadVersion(),
+                this);
+        }
+
         if (_error is not null)
         {
             _core.SetException(_error);
@@ -204,6 +237,19 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         _core.OnCompleted(continuation, state, token, flags);
     }
 
+    private void ReadVersion()
+    {
+        try
+        {
+            _result = new QueryResult<TResult>(_result.Point, _later!.Read(_version!, _argument!));
+        }
+        catch (Exception error)
+        {
+            // The application's query threw. Only its caller gets the exception.
+            _error = error;
+        }
+    }
+
     private void Cancel(CancellationToken token)
     {
         if (Interlocked.CompareExchange(ref _settled, Retired, Pending) == Pending)
@@ -222,6 +268,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         _monitor = null;
         _start = default;
         _query = null;
+        (_later, _version, _context) = (null, null, null);
         _argument = default;
         _result = default;
         _error = null;

@@ -66,6 +66,19 @@ public sealed class LocalQueryTests
         Assert.Contains("A query cannot change", failed.Exception?.InnerException?.Message);
     }
 
+    [SimulatedFact]
+    public async Task A_query_has_its_callers_context_on_any_thread()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Bank(), replicas: 1);
+        IGroup<Bank> bank = cluster[1].As<Bank>();
+        _ = (await bank.TransferAsync("house", "ann", 1)).EnsureSuccess();
+        var tenant = new AsyncLocal<string> { Value = "ann" };
+        foreach (Read level in new[] { Read.Linearizable, Read.Local, Read.Local })
+        {
+            Assert.Equal("ann", (await bank.QueryAsync(_ => tenant.Value, level)).Value);
+        }
+    }
+
     [Fact]
     public async Task Concurrent_callers_see_no_part_of_a_command_and_change_nothing()
     {

@@ -40,7 +40,22 @@ internal sealed class LiveCalls
     }
 
     /// <param name="Pause">How long to leave to others after it. It may have scanned the whole state.</param>
-    internal sealed record Run<T>(T Value, RowWatch Watch, long EndNs, TimeSpan Pause);
+    internal sealed record Run<T>(T Value, RowWatch Watch, long EndNs, TimeSpan Pause)
+    {
+        /// <summary>Ends with the watch, but not before the pause. Readers share it, and so one timer.</summary>
+        internal Task<Refusal> Due => field ??= WaitAsync();
+
+        private async Task<Refusal> WaitAsync()
+        {
+            Refusal refusal = await Watch.Ended.Task.ConfigureAwait(false);
+            if (Pause - AppliedSignal.Since(EndNs) is { Ticks: > 0 } left)
+            {
+                await Ambient.Delay(left).ConfigureAwait(false);
+            }
+
+            return refusal;
+        }
+    }
 
     /// <summary>One live query. Its results never go back, and the first is linearizable. One call at a time.</summary>
     internal sealed class Reader<T>(Call<T> call) : IDisposable
@@ -61,6 +76,9 @@ internal sealed class LiveCalls
         {
             token.ThrowIfCancellationRequested();
             var read = await call.ReadAsync(_asked, isFirst: _last is null).WaitAsync(token).ConfigureAwait(false);
+
+            // All readers of a call resume on one thread, which none of them may hold.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             (_asked, _last) = (call.Begun, read.IsGranted ? read.Value : _last);
             return new(read.Point, read.IsGranted ? read.Value.Value : default);
         }
@@ -72,14 +90,10 @@ internal sealed class LiveCalls
             (_asked, Task<Refusal> ended) = (call.Begun, _last!.Watch.Ended.Task);
 
             // An outage from before this wait may be over, and the next read finds that out.
-            Refusal refusal = ended.IsCompleted ? default : await ended.WaitAsync(token).ConfigureAwait(false);
-            if (_hasWaited && _last.Pause - AppliedSignal.Since(_last.EndNs) is { Ticks: > 0 } left)
-            {
-                await Ambient.Delay(left, token).ConfigureAwait(false);
-            }
-
+            bool wasOver = ended.IsCompleted;
+            Refusal refusal = await (_hasWaited ? _last.Due : ended).WaitAsync(token).ConfigureAwait(false);
             _hasWaited = true;
-            return refusal;
+            return wasOver ? default : refusal;
         }
     }
 

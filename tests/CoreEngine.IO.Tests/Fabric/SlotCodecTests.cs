@@ -19,7 +19,7 @@ public sealed class SlotCodecTests
     [Fact]
     public void Io_SlotWithAnyByteChangedIsNotDelivered()
     {
-        using FabricMemory memory = new(InboxLayout.Bytes);
+        using FabricMemory memory = Blank();
         byte[] good = Lay(memory, 100);
         Span<byte> place = memory.Span.Slice(InboxLayout.RingAt(Lane.Bulk), good.Length);
         int ignored = 0;
@@ -47,7 +47,7 @@ public sealed class SlotCodecTests
     [InlineData(true)]
     public void Io_SlotOfWhichAnyRunOfBytesIsMissingIsNotTaken(bool wasUsed)
     {
-        using FabricMemory memory = new(InboxLayout.Bytes);
+        using FabricMemory memory = Blank();
         const int BodyBytes = 30;
         const int FrameBytes = FrameCodec.HeaderBytes + BodyBytes;
         byte[] good = Lay(memory, BodyBytes);
@@ -86,8 +86,8 @@ public sealed class SlotCodecTests
     [InlineData(true)]
     public void Io_TheGreatestFrameIsTakenWithTheLastOfItsBytes(bool backwards)
     {
-        using FabricMemory mirror = new(InboxLayout.Bytes);
-        using FabricMemory inbox = new(InboxLayout.Bytes);
+        using FabricMemory mirror = Blank();
+        using FabricMemory inbox = Blank();
         int length = Lay(mirror, Limits.FrameBytesMax - FrameCodec.HeaderBytes).Length;
         FabricInLane reader = new(Lane.Bulk);
         Trickle(reader, mirror, inbox, InboxLayout.RingAt(Lane.Bulk), length, backwards);
@@ -101,8 +101,8 @@ public sealed class SlotCodecTests
     [InlineData(true)]
     public void Io_AFrameThatCrossesTheRingsEndIsTakenWhenBothItsSlotsAreWhole(bool backwards)
     {
-        using FabricMemory mirror = new(InboxLayout.Bytes);
-        using FabricMemory inbox = new(InboxLayout.Bytes);
+        using FabricMemory mirror = Blank();
+        using FabricMemory inbox = Blank();
         FabricOutLane sender = new(Lane.Bulk);
         FabricInLane reader = new(Lane.Bulk);
 
@@ -135,7 +135,7 @@ public sealed class SlotCodecTests
     [Fact]
     public void Io_SlotOfAnotherEpochOrPlaceIsNotThere()
     {
-        using FabricMemory memory = new(InboxLayout.Bytes);
+        using FabricMemory memory = Blank();
         _ = Lay(memory, 10);
         ReadOnlySpan<byte> place = memory.Span.Slice(InboxLayout.RingAt(Lane.Bulk), InboxLayout.RingBytes);
         Assert.Equal(SlotStatus.Frame, SlotCodec.Read(place, Epoch, 0, out _, out _, out _));
@@ -169,8 +169,8 @@ public sealed class SlotCodecTests
     [Fact]
     public void Io_LanesKeepEveryFrameThroughManyTurnsOfTheRingInWhateverPiecesItIsCopied()
     {
-        using FabricMemory mirror = new(InboxLayout.Bytes);
-        using FabricMemory inbox = new(InboxLayout.Bytes);
+        using FabricMemory mirror = Blank();
+        using FabricMemory inbox = Blank();
         FabricOutLane sender = new(Lane.Control);
         FabricInLane reader = new(Lane.Control);
         Prng chance = new(3);
@@ -215,6 +215,14 @@ public sealed class SlotCodecTests
         memory.Span.Clear();
         (int at, int length) = Next(new FabricOutLane(Lane.Bulk), memory, size);
         return memory.Span.Slice(at, length).ToArray();
+    }
+
+    /// <summary>All tests use one epoch, so freed memory can hold another test's valid slots.</summary>
+    private static FabricMemory Blank()
+    {
+        FabricMemory memory = new(InboxLayout.Bytes);
+        memory.Span.Clear();
+        return memory;
     }
 
     /// <summary>Lays a frame, and says what of it is to be written first.</summary>

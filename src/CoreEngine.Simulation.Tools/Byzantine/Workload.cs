@@ -20,7 +20,7 @@ internal sealed class Workload(ByzantineWorld world, Prng random)
     private readonly List<(ulong Value, EntryIdentity Identity)> _retriable = [];
 
     /// <summary>Batches in flight must fit into the reserve of a full log, which is 1.5 MiB with these segments. Large
-    /// commands take up to 4 MiB per member, and need larger segments (docs/operations/disk-space.md).</summary>
+    /// commands take up to 4 MiB per member, and need larger segments (docs/operations/hotstuff.md).</summary>
     private readonly int _maxPadding =
         world.Options.SmallVolumes.Count > 0 ? 16_000 : random.Pick([1, 1, 2000, 200_000]);
     private Task<Session>? _session;

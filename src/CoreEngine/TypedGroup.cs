@@ -104,9 +104,8 @@ public static class TypedGroup
         CancellationToken token)
         where TArguments : struct
     {
-        TArguments copy = method.IsQuery
-            ? method.Copy(arguments)
-            : throw new ArgumentException($"'{method.Name}' is a command, and not a query.", nameof(method));
+        method.RequireQuery();
+        TArguments copy = method.Copy(arguments);
         return MayAwaitMigration(group, level)
             ? QueryWhenOpenAsync(group, method.BindQuery(copy), level, token)
             : group.Query(

@@ -94,9 +94,9 @@ internal sealed class ClientPort(IServiceProvider services, CoreEngineBuilder bu
             ServiceKind.OutputCache =>
                 new ServedOutputCache(group, ((SharedOutputCache)Get<IOutputCacheStore>(name)).Store),
             ServiceKind.RateLimit => new ServedLimit(group, Get<PartitionedRateLimiter<string>>(name)),
-            ServiceKind.Keys => new ServedGroup(group, KeyRingMethod.All(), new()),
+            ServiceKind.Keys => new ServedGroup(group, KeyRingMethod.All()),
             ServiceKind.Locks => new ServedLocks(Get<LockProvider>(name).Local!),
-            _ => new ServedGroup(group, ReplicatedModel.Of(group)!.Callable, ReplicatedModel.Of(group)!.Applied),
+            _ => new ServedGroup(group, ReplicatedModel.Of(group)!.Callable),
         };
     }
 

@@ -9,8 +9,6 @@ using System.Threading.Tasks;
 using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Generated;
-using CoreEngine.IO;
-using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using Google.Protobuf;
 
@@ -19,8 +17,7 @@ namespace CoreEngine.Clients.Serving;
 /// <summary>Serves commands, queries and live queries by their names.</summary>
 /// <remarks>Arguments are read strictly and proposed as a typed call, so a command is applied whole or refused.
 /// </remarks>
-internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, INamedMethod> methods, AppliedSignal applied)
-    : IServedService
+internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, INamedMethod> methods) : IServedService
 {
     private readonly IGroup<IStateMachine> _machine = group.As<IStateMachine>();
 
@@ -98,9 +95,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         call.Query is not { } query
             ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default))
         : !query.HasUnless ? QueryAsync(Bind(call, method, arguments, budget), LevelOf(query), token)
-        : LiveCalls.Of(group) is { } live ? WatchRowsAsync(
-            call, Bind(call, method, arguments, budget), Join(live, call, method, arguments), budget, token)
-        : WatchAsync(Bind(call, method, arguments, budget), query.Unless, budget, token);
+        : WatchAsync(call, Bind(call, method, arguments, budget), Join(call, method, arguments, token), budget, token);
 
     private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal) =>
         ReplyOf(await proposal.ConfigureAwait(false));
@@ -108,74 +103,36 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
     private async Task<Reply> QueryAsync(Func<IStateMachine, byte[]?> run, Read level, CancellationToken token) =>
         ReplyOf(await _machine.QueryAsync(run, level, token).ConfigureAwait(false));
 
-    /// <summary>Repeats the query when commands were applied, until its result is not the one that the client has,
-    /// or is no longer known to be current.</summary>
+    /// <summary>Waits until the result is not the one that the client has, or is no longer known to be current.
+    /// </summary>
     private async Task<Reply> WatchAsync(
-        Func<IStateMachine, byte[]?> run, ByteString known, CallBudget budget, CancellationToken token)
+        Call call, Func<IStateMachine, byte[]?> run, LiveReader reader, CallBudget budget, CancellationToken token)
     {
-        for ((LiveLevel levels, SessionToken seen) = (new(), default); ;)
+        using LiveReader owned = reader;
+        if (!budget.HasRoomForResult(_resultBytes[call.Method].Value))
         {
-            (ulong index, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
-            Read level = levels.After(seen);
-            QueryResult<byte[]?> result = await _machine.QueryAsync(run, level, default).ConfigureAwait(false);
-            TimeSpan pause = AppliedSignal.PauseAfter(start);
-            if (!result.IsGranted || result.Value is null || !known.Span.SequenceEqual(SHA256.HashData(result.Value)))
-            {
-                Reply reply = ReplyOf(result);
-                reply.Query?.PauseMs = (uint)pause.TotalMilliseconds;
-                return reply;
-            }
-
-            (seen, result) = (result.Point.Token, default);
-            budget.DropResult();
-            await Ambient.Delay(pause, token).ConfigureAwait(false);
-            if (await applied.WaitWhileCurrentAsync(group, index, token).ConfigureAwait(false) is
-                { Code: not RefusalCode.None } refusal)
-            {
-                return ReplyOf(new QueryResult<byte[]?>(ReadResult.Refused(refusal), null));
-            }
-        }
-    }
-
-    /// <summary>The same for a transactional class. It wakes only for the rows that the query has read.</summary>
-    private async Task<Reply> WatchRowsAsync(
-        Call call, Func<IStateMachine, byte[]?> run, LiveCalls.Reader<SharedResult> reader, CallBudget budget,
-        CancellationToken token)
-    {
-        using LiveCalls.Reader<SharedResult> owned = reader;
-        while (budget.HasRoomForResult(_resultBytes[call.Method].Value))
-        {
-            QueryResult<SharedResult> read = await reader.ReadAsync(token).ConfigureAwait(false);
-            if (!read.IsGranted)
-            {
-                return ReplyOf(new QueryResult<byte[]?>(read.Point, null));
-            }
-
-            if (!call.Query.Unless.Span.SequenceEqual(read.Value.Hash))
-            {
-                Reply reply = read.Value.Json is { } json
-                    ? ReplyOf(new QueryResult<byte[]?>(read.Point, budget.TryHoldResult(json.Length) ? json : null))
-                    : await QueryAsync(run, Read.AtLeast(read.Point.Token), token).ConfigureAwait(false);
-                reply.Query?.PauseMs = (uint)reader.Pause.TotalMilliseconds;
-                return reply;
-            }
-
-            read.Value.Json = null;
-            if (await reader.WaitAsync(token).ConfigureAwait(false) is { Code: not RefusalCode.None } refusal)
-            {
-                return ReplyOf(new QueryResult<byte[]?>(ReadResult.Refused(refusal), null));
-            }
+            return new() { Declined = GrpcService.Busy };
         }
 
-        return new() { Declined = GrpcService.Busy };
+        LiveRead read = await reader.NextAsync(call.Query.Unless.ToByteArray()).ConfigureAwait(false);
+        token.ThrowIfCancellationRequested();
+        if (read.Result is not SharedResult result)
+        {
+            return ReplyOf(new QueryResult<byte[]?>(read.Point, null));
+        }
+
+        Reply reply = result.Json.TryGetTarget(out byte[]? json)
+            ? ReplyOf(new QueryResult<byte[]?>(read.Point, budget.TryHoldResult(json.Length) ? json : null))
+            : await QueryAsync(run, Read.AtLeast(read.Point.Token), token).ConfigureAwait(false);
+        reply.Query?.PauseMs = (uint)result.Pause.TotalMilliseconds;
+        return reply;
     }
 
-    private LiveCalls.Reader<SharedResult> Join(
-        LiveCalls live, Call call, INamedMethod method, ReadOnlySpan<byte> arguments)
+    private LiveReader Join(Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CancellationToken token)
     {
         (Func<IStateMachine, byte[]> run, StrongBox<int> last) =
             (method.BindQuery(arguments), _resultBytes[call.Method]);
-        return live.Join(method, arguments, machine => new SharedResult(Measure(run(machine), last)));
+        return LiveCalls.Of(group).Join(method, arguments, it => new SharedResult(Measure(run(it), last)), token);
     }
 
     private static byte[] Measure(byte[] json, StrongBox<int> last)
@@ -204,11 +161,9 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         };
     }
 
-    private sealed class SharedResult(byte[] json)
+    private sealed class SharedResult(byte[] json) : LiveResult(SHA256.HashData(json))
     {
-        internal byte[] Hash { get; } = SHA256.HashData(json);
-
-        /// <summary>Dropped as soon as a call waits for the next result, because no budget counts it.</summary>
-        internal byte[]? Json { get; set; } = json;
+        /// <summary>Weak, because no budget counts it. A call that finds it collected runs the query itself.</summary>
+        internal WeakReference<byte[]> Json { get; } = new(json);
     }
 }

@@ -54,14 +54,6 @@ internal sealed class CallBudget(ConnectionBudget connection) : IDisposable
     /// <summary>Counts a query's result from when it is made, because one turn can run a thousand queries.</summary>
     internal bool TryHoldResult(long bytes) => TryHoldReply(bytes, mayDrop: true);
 
-    internal void DropResult()
-    {
-        lock (connection.Replica.Gate)
-        {
-            Hold(ref _reply, default, 0);
-        }
-    }
-
     /// <summary>Counts the reply in place of the result. It fails only for a read, which can be asked for again.
     /// </summary>
     internal bool TryHoldReply(Call call, int bytes) =>

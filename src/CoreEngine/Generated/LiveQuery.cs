@@ -11,87 +11,49 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Generated;
 
-/// <summary>Repeats a query when its result may have changed. It runs only while its reader waits, so nothing queues
-/// up.</summary>
+/// <summary>Yields the results of a live query to a reader in this process, and waits out short outages.</summary>
 internal static class LiveQuery
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
-    internal static IAsyncEnumerable<TResult> WatchAsync<TArguments, TResult>(
-        Group group, ReplicatedMethod<TArguments, TResult> method, TArguments arguments, CancellationToken token)
-        where TArguments : struct => method.IsQuery && LiveCalls.Of(group) is not null
-        ? WatchRowsAsync(group, method, arguments, token)
-        : RepeatAsync(group, method, arguments, token);
-
-    /// <summary>Runs the query again when the rows that it has read have changed.</summary>
-    private static async IAsyncEnumerable<TResult> WatchRowsAsync<TArguments, TResult>(
+    internal static async IAsyncEnumerable<TResult> WatchAsync<TArguments, TResult>(
         Group group,
         ReplicatedMethod<TArguments, TResult> method,
         TArguments arguments,
         [EnumeratorCancellation] CancellationToken cancellationToken)
         where TArguments : struct
     {
+        method.RequireQuery();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, group.HostStopping);
         byte[]? json = JsonOf(method, arguments);
-        using LiveCalls.Reader<(TResult Value, byte[] Bytes)> reader = LiveCalls.Of(group)!.Join(
-            json is null ? new object() : method,
-            json,
-            machine => method.Query(machine, method.Copy(arguments)) is var it ? (it, method.BytesOf(it)) : default);
+        using LiveReader reader = LiveCalls.Of(group).Join(
+            json is null ? new object() : method, json, machine => Run(method, machine, arguments), stop.Token);
         for (byte[] last = []; ;)
         {
-            var next = await NextAsync(group, method.Name, reader.ReadAsync, stop.Token).ConfigureAwait(false);
-            if (next is not { } result)
+            LiveRead read = await reader.NextAsync(last).ConfigureAwait(false);
+            LiveResult? next = read.Result
+                ?? await RetryAsync(group, method.Name, reader, read, stop.Token).ConfigureAwait(false);
+            if (next is null)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 yield break;
             }
 
-            bool isNew = !result.Value.Bytes.SequenceEqual(last);
-            last = result.Value.Bytes;
+            bool isNew = read.Result is not null || !next.Print.SequenceEqual(last);
+            last = next.Print;
             if (isNew)
             {
-                yield return method.CopyResult(result.Value.Value);
+                yield return method.CopyResult(((Result<TResult>)next).Value);
             }
-
-            await WaitAsync(method.Name, reader.WaitAsync(stop.Token), stop.Token).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Runs the query again after any command.</summary>
-    private static async IAsyncEnumerable<TResult> RepeatAsync<TArguments, TResult>(
-        Group group,
-        ReplicatedMethod<TArguments, TResult> method,
-        TArguments arguments,
-        [EnumeratorCancellation] CancellationToken cancellationToken)
+    private static Result<TResult> Run<TArguments, TResult>(
+        ReplicatedMethod<TArguments, TResult> method, IStateMachine machine, TArguments arguments)
         where TArguments : struct
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, group.HostStopping);
-        (LiveLevel levels, SessionToken seen) = (new(), default);
-        for (byte[] last = []; ;)
-        {
-            (ulong applied, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
-            Read level = levels.After(seen);
-            QueryResult<TResult>? next = await NextAsync(
-                group, method.Name, token => TypedGroup.Query(group, method, arguments, level, token), stop.Token)
-                .ConfigureAwait(false);
-            if (next is not { } result)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                yield break;
-            }
-
-            Task pause = last is [] ? Task.CompletedTask : Ambient.Delay(AppliedSignal.PauseAfter(start), stop.Token);
-            seen = result.Point.Token;
-            if (method.BytesOf(result.Value!) is var bytes && !bytes.SequenceEqual(last))
-            {
-                last = bytes;
-                yield return result.Value!;
-            }
-
-            await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Task<Refusal> wait = ReplicatedModel.Of(group)!.Applied.WaitWhileCurrentAsync(group, applied, stop.Token);
-            await WaitAsync(method.Name, wait, stop.Token).ConfigureAwait(false);
-        }
+        TResult value = method.Query(machine, method.Copy(arguments));
+        return new(value, method.BytesOf(value));
     }
 
     /// <returns>Null for arguments that have no JSON, and so equal no others.</returns>
@@ -112,49 +74,30 @@ internal static class LiveQuery
         }
     }
 
-    private static async Task WaitAsync(string name, Task<Refusal> wait, CancellationToken stop)
+    /// <returns>Any result, or null if the wait was stopped or the group has closed.</returns>
+    private static async Task<LiveResult?> RetryAsync(
+        Group group, string name, LiveReader reader, LiveRead read, CancellationToken stop)
     {
-        await ((Task)wait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
-        // If the group has stopped, the next query says how to end.
-        if (!stop.IsCancellationRequested && await wait.ConfigureAwait(false) is
-            { Code: not (RefusalCode.None or RefusalCode.Closing or RefusalCode.GroupFaulted) } refusal)
+        long limitNs = read.StartNs + QuorumWatch.TimeoutNsOf(group.Runtime) ?? long.MinValue;
+        while (read is { Result: null, Point.Refusal: { Code: not RefusalCode.Closing } refusal }
+            && !stop.IsCancellationRequested)
         {
-            throw Ended(name, refusal);
-        }
-    }
-
-    /// <returns>A granted result, or null if the wait was stopped or the group has closed.</returns>
-    private static async Task<QueryResult<TResult>?> NextAsync<TResult>(
-        Group group, string name, Func<CancellationToken, ValueTask<QueryResult<TResult>>> read, CancellationToken stop)
-    {
-        try
-        {
-            for (long limitNs = MonotonicClock.Now() + QuorumWatch.TimeoutNsOf(group.Runtime); ;)
+            if (!refusal.IsTransient || refusal.Code == RefusalCode.ReplicaPaused || MonotonicClock.Now() >= limitNs)
             {
-                QueryResult<TResult> result = await read(stop).ConfigureAwait(false);
-                Refusal refusal = result.Point.Refusal;
-                if (result.IsGranted || refusal.Code == RefusalCode.Closing)
-                {
-                    return result.IsGranted ? result : null;
-                }
-
-                if (!refusal.IsTransient || refusal.Code == RefusalCode.ReplicaPaused
-                    || MonotonicClock.Now() >= limitNs)
-                {
-                    throw Ended(name, refusal);
-                }
-
-                await Ambient.Delay(RetryPause, stop).ConfigureAwait(false);
+                throw new InvalidOperationException(
+                    $"The live query '{name}' has ended, because this replica cannot keep its result current. Start it "
+                    + $"again, on another replica if possible. {refusal}");
             }
+
+            await Ambient.Delay(RetryPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            read = await reader.NextAsync([]).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
-        {
-            return null;
-        }
+
+        return read.Result;
     }
 
-    private static InvalidOperationException Ended(string name, Refusal refusal) => new(
-        $"The live query '{name}' has ended, because this replica cannot keep its result current. Start it again, on "
-        + $"another replica if possible. {refusal}");
+    private sealed class Result<T>(T value, byte[] json) : LiveResult(json)
+    {
+        internal T Value => value;
+    }
 }

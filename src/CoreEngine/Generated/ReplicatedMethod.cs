@@ -148,6 +148,11 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         return call;
     }
 
+    /// <exception cref="ArgumentException">It is a command.</exception>
+    internal void RequireQuery() => _ = IsQuery
+        ? 0
+        : throw new ArgumentException($"'{Name}' is a command, and not a query.");
+
     internal TArguments Copy(TArguments arguments) => _calls.Copy(arguments, 0);
 
     internal TResult CopyResult(TResult result) => _results.Copy(result, 0);

@@ -113,11 +113,15 @@ public readonly ref struct CommittedBatch
             }
 
             _progress.Index = header.Index;
-            _command = (entry.Flags & EntryFlags.Packed) == 0
-                ? entry.Payload
+            _command = (entry.Flags & EntryFlags.Packed) == 0 ? entry.Payload
+                : _progress.Stage?.Rows is not null && HasTransaction(entry) ? default
                 : _progress.Restored.Restore(entry.Payload);
             return true;
         }
+
+        /// <summary>The leader has run the command, so the replicas need only its changes.</summary>
+        private static bool HasTransaction(in Entry entry) =>
+            ResultHead.Read(entry.Result, out _).Kind is ResultKind.Whole or ResultKind.Last;
     }
 }
 

@@ -9,6 +9,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Releases;
 
@@ -119,6 +120,12 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     {
         refusal = _group.Pause?.Refusal ?? (identity.Kind == EntryFlags.SessionControl ? default : _move.Refusal);
         if (refusal.Code != RefusalCode.None || identity.Kind == EntryFlags.SessionControl)
+        {
+            return command;
+        }
+
+        // Once commands run only at the leader, it rejects what it cannot read. An empty one would be a sweep.
+        if (_applier.Sessions.Rows is RowMachine { HasBegun: true } && !command.IsEmpty && !Gate.HasOtherReaders)
         {
             return command;
         }

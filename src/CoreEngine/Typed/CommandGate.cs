@@ -26,6 +26,13 @@ internal abstract class CommandGate(int waitingMax)
 
     internal bool HasWaiting { get; private set; }
 
+    /// <summary>A member runs a release whose commands differ.</summary>
+    internal bool HasOtherReaders
+    {
+        get => Volatile.Read(ref field);
+        private protected set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>Applying has allocated enough for the next proposer to measure the heap. A lost update only delays
     /// that.</summary>
     internal bool HasAllocated { get; set; }
@@ -131,9 +138,6 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 
     private volatile Lazy<ISerializer<T>[]>? _spellings;
 
-    /// <summary>A member runs a release whose commands differ.</summary>
-    private volatile bool _hasOtherReaders;
-
     /// <summary>Set while the log has the commands of another release.</summary>
     private volatile ISerializer<T>? _formerReader;
 
@@ -156,7 +160,7 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
             ? new(() => Array.ConvertAll(
                 [Spelling.Former, Spelling.Compact], it => format.Strict(readers with { Spelling = it })))
             : null;
-        _hasOtherReaders = Shape is not []
+        HasOtherReaders = Shape is not []
             && readers.Members.Any(member => member.Shape is not [] && !member.Shape.AsSpan().SequenceEqual(Shape));
     }
 
@@ -174,7 +178,7 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
         refusal = default;
         if (TryRead(Reader, command, out T read) is not { } error)
         {
-            return _hasOtherReaders ? Fit(command, read, out refusal) : command;
+            return HasOtherReaders ? Fit(command, read, out refusal) : command;
         }
 
         if (TryRead(lenient, command, out _) is null)

@@ -38,6 +38,23 @@ public sealed class TransactionTests
         Assert.Equal(state, await AssertEqualAsync(cluster));
     }
 
+    [SimulatedFact]
+    public async Task Bytes_that_are_no_command_are_rejected_and_reach_no_feed()
+    {
+        await using RowCluster cluster = await RowCluster.StartAsync(static () => new Bank());
+        _ = (await cluster[1].As<Bank>().TransferAsync("house", new('x', 5000), 1)).EnsureSuccess();
+        byte[][] invalid = [[], [0xff], [.. "null"u8], [.. """{"$type":"Tell","more":1}"""u8], new byte[5000]];
+        foreach ((int at, byte[] command) in invalid.Index())
+        {
+            byte[] reply = new byte[1];
+            _ = await cluster[1 + ((uint)at % 3)].ProposeAsync(command, reply);
+            Assert.Equal(CommandStatus.Rejected, (CommandStatus)reply[0]);
+        }
+
+        _ = await AssertEqualAsync(cluster);
+        Assert.Equal(1, await cluster[3].ReadFeedAsync(follow: false).CountAsync());
+    }
+
     [SimulatedTheory]
     [InlineData("emoji", "surrogate")]
     [InlineData("alias", "elsewhere")]

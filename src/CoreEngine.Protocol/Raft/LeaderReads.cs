@@ -21,6 +21,10 @@ internal static class LeaderReads
 
     private const int RoundsPerHeartbeat = 5;
 
+    /// <summary>A round that follows another within this time asks only a quorum, and the rest once it has passed.
+    /// </summary>
+    private const long NarrowNs = 1_000_000;
+
     /// <summary>Queues a read from a local caller or another replica.</summary>
     /// <param name="isOfKey">Whether it reads one key, and so need not wait for the no-op entry to commit.</param>
     internal static void Add(
@@ -117,13 +121,19 @@ internal static class LeaderReads
     /// <summary>When a read times out or the next round is due.</summary>
     internal static long Deadline(RaftState state) => long.Min(
         long.Min(state.Reads.DeadlineNs, state.KeyReads.DeadlineNs),
-        NewestRound(state) > state.Round ? RoundDueNs(state) : long.MaxValue);
+        long.Min(WideningNs(state), NewestRound(state) > state.Round ? RoundDueNs(state) : long.MaxValue));
 
     internal static void Tick(RaftState state, Outputs outputs)
     {
         if (NewestRound(state) > state.Round && state.NowNs >= RoundDueNs(state))
         {
             StartRound(state, outputs);
+        }
+
+        if (state.NowNs >= WideningNs(state))
+        {
+            state.IsRoundNarrow = false;
+            Replication.Heartbeat(state, outputs);
         }
 
         while (state.Reads.DeadlineNs <= state.NowNs)
@@ -172,11 +182,27 @@ internal static class LeaderReads
 
     private static void StartRound(RaftState state, Outputs outputs)
     {
-        state.ReadSentNs = state.NowNs;
+        ulong members = state.NowNs - state.ReadSentNs < NarrowNs ? QuorumOfLastRound(state) : ulong.MaxValue;
+        (state.ReadSentNs, state.IsRoundNarrow) = (state.NowNs, members != ulong.MaxValue);
         state.Round++;
         state.RoundTurn = state.Turn;
-        Replication.Heartbeat(state, outputs);
+        Replication.Heartbeat(state, outputs, members);
     }
+
+    /// <returns>A mask of members, or all bits if too few have echoed it.</returns>
+    private static ulong QuorumOfLastRound(RaftState state)
+    {
+        ulong members = state.SelfBit;
+        for (int i = 0; i < state.Quorum.Count && !state.Quorum.IsQuorum(members); i++)
+        {
+            members |= state.Quorum.IsVoter(i) && state.Peers[i].RoundEchoed >= state.Round ? 1UL << i : 0;
+        }
+
+        return state.Round > 0 && state.Quorum.IsQuorum(members) ? members : ulong.MaxValue;
+    }
+
+    private static long WideningNs(RaftState state) =>
+        state.IsRoundNarrow && NewestRound(state) >= state.Round ? state.ReadSentNs + NarrowNs : long.MaxValue;
 
     /// <summary>The newest round that a quorum, ourselves included, has echoed.</summary>
     private static ulong Confirmed(RaftState state)

@@ -85,6 +85,7 @@ internal static class PairQuorum
             && peer.Awaited > ulong.Max(durable, state.CommitIndex)
             && state.Options.LeaseNs == 0
             && 1000L * peer.FlushMicros <= long.Max(peer.RoundTripNs, NearNs)
+            && IsFar(state, peer)
             && IsPaired(state, member)
             && HasShortBacklog(state, peer);
     }
@@ -174,25 +175,39 @@ internal static class PairQuorum
     private static bool HasShortBacklog(RaftState state, Progress peer) =>
         state.Log.BytesAfter(state.CommitIndex) <= BacklogBytesMin + peer.Path.BytesIn(2 * peer.RoundTripNs);
 
+    /// <summary>A notice saves a write little if the follower or a quorum is near, and delays reads.</summary>
+    private static bool IsFar(RaftState state, Progress follower)
+    {
+        if (!follower.Path.TakesAtLeast(state.Options.NearNs))
+        {
+            return false;
+        }
+
+        ulong near = state.SelfBit;
+        for (int i = 0; i < state.Peers.Length; i++)
+        {
+            Progress peer = state.Peers[i];
+            near |= peer.Level == 0 || peer.Path.TakesAtLeast(state.Options.NearNs) ? 0 : 1UL << i;
+        }
+
+        return !state.Quorum.IsQuorum(near);
+    }
+
     private static bool IsPaired(RaftState state, int member)
     {
-        bool isFar = member >= 0 && state.Peers[member] is { Level: > 0 } far
-            && far.Path.TakesAtLeast(state.Options.NearNs);
-        if (!isFar || !MembershipChange.IsSettled(state) || !IsQuorumWith(state, member))
+        if (member < 0 || state.Peers[member].Level == 0 || state.Options.NearNs == long.MaxValue
+            || !MembershipChange.IsSettled(state) || !IsQuorumWith(state, member))
         {
             return false;
         }
 
         bool allKnow = state.Options.Level >= FeatureLevels.Zones;
-        ulong near = state.SelfBit;
         for (int i = 0; i < state.Peers.Length; i++)
         {
-            Progress peer = state.Peers[i];
-            allKnow &= i == state.Self || peer.KnowsPairs;
-            near |= peer.Level == 0 || peer.Path.TakesAtLeast(state.Options.NearNs) ? 0 : 1UL << i;
+            allKnow &= i == state.Self || state.Peers[i].KnowsPairs;
         }
 
-        return (allKnow || state.Configuration.Level >= FeatureLevels.Zones) && !state.Quorum.IsQuorum(near);
+        return allKnow || state.Configuration.Level >= FeatureLevels.Zones;
     }
 
     private static bool IsQuorumWith(RaftState state, int member) => state.Quorum.IsVoter(state.Self)

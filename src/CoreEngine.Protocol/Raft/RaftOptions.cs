@@ -88,8 +88,8 @@ internal sealed record RaftOptions
     internal long NoticeDelayNs { get; init; }
 
     /// <summary>
-    /// A leader with a quorum within this round trip uses no <see cref="PairQuorum"/>. With
-    /// <see cref="long.MaxValue"/>, the replica does not as a follower either.
+    /// A leader with a quorum within this round trip uses a <see cref="PairQuorum"/> only for reads. With
+    /// <see cref="long.MaxValue"/>, the replica uses none in any role.
     /// </summary>
     internal long NearNs { get; set; } = PairQuorum.NearNs;
 

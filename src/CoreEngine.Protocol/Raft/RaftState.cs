@@ -163,6 +163,9 @@ internal sealed class RaftState
     /// <summary>When the latest read round started on a leader, or a follower sent its latest read request.</summary>
     internal long ReadSentNs;
 
+    /// <summary>Leader: the latest read round has been sent only to a quorum.</summary>
+    internal bool IsRoundNarrow;
+
     /// <summary>When the disk last completed a write or had none pending.</summary>
     internal long DiskProgressNs;
 

@@ -124,12 +124,12 @@ internal static class Replication
     }
 
     /// <summary>Sends heartbeats with the latest read round and commit certificate, and detects lost appends.</summary>
-    internal static void Heartbeat(RaftState state, Outputs outputs)
+    internal static void Heartbeat(RaftState state, Outputs outputs, ulong members = ulong.MaxValue)
     {
         for (int i = 0; i < state.Peers.Length; i++)
         {
             Progress peer = state.Peers[i];
-            if (i == state.Self || Quiescence.HasAgreed(state, peer))
+            if (i == state.Self || (members & (1UL << i)) == 0 || Quiescence.HasAgreed(state, peer))
             {
                 continue;
             }

@@ -178,12 +178,13 @@ public sealed class PairQuorumTests
 
     [Theory]
     [InlineData("nothing", 0ul)]
+    [InlineData("near", 0ul)]
     [InlineData("term", 1ul)]
     [InlineData("incarnation", 1ul)]
     [InlineData("repair", 1ul)]
     public void AReadRequest_NeedsARoundUnlessItConfirmsTheLeader(string wrong, ulong rounds)
     {
-        Cluster cluster = Elected();
+        Cluster cluster = Elected(options => wrong == "near" ? options with { NearNs = PairQuorum.NearNs } : options);
         cluster[2].State.Repair.PossibleLoss = wrong == "repair" ? StateLoss.Log : StateLoss.None;
         cluster.Read(2, 7);
         Mail request = cluster.Wire.Single(static mail => mail.Type == MessageType.ReadIndexRequest);

@@ -1,6 +1,7 @@
 using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using Xunit;
 
@@ -216,6 +217,39 @@ public sealed class ReadTests
         cluster[1].Crash();
         cluster.Run(800);
         Assert.NotEqual(RefusalCode.None, cluster.Outcome(2, 2).Refusal.Code);
+    }
+
+    [Fact]
+    public void Reads_FrequentRoundsAskAQuorumAndTheRestIfItIsSilent()
+    {
+        var cluster = new Cluster(3);
+        cluster.Elect(1);
+        cluster.Run(20);
+        Assert.Equal([2u, 3u], Ask(1));
+        cluster.Settle();
+        Assert.Equal([2u], Ask(2));
+        cluster.Settle();
+        Assert.True(cluster.Outcome(1, 2).Proof.IsValid);
+
+        cluster.Isolate(2);
+        cluster.Read(1, 3);
+        cluster.Settle();
+        Assert.DoesNotContain(cluster[1].Reads, static it => it.ReadId == 3);
+        Assert.Equal(cluster[1].NowNs + 1_000_000, LeaderReads.Deadline(cluster[1].State));
+        cluster.Run(1, stepMs: 1);
+        Assert.True(cluster.Outcome(1, 3).Proof.IsValid);
+
+        cluster.Heal();
+        cluster.Read(1, 4);
+        cluster.Drop(static mail => mail.Header.To == 2);
+        cluster.Settle();
+        Assert.Equal([3u], Ask(5));
+
+        uint[] Ask(ulong read)
+        {
+            cluster.Read(1, read);
+            return [.. cluster.Wire.Select(static mail => mail.Header.To)];
+        }
     }
 
     [Fact]

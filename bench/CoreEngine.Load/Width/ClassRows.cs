@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
@@ -19,10 +20,11 @@ internal static class ClassRows
     [
         new("command/embedded/100B", Figure.Cpu, stage => TextAsync(stage, 100)),
         new("command/embedded/10kB", Figure.Cpu, stage => TextAsync(stage, 10_000)),
-        new("command/embedded/10kB-cyrillic", Figure.Cpu, it => ScriptAsync(it, "Посылка ушла со склада днём. "), 1.3),
-        new("command/embedded/10kB-quotes", Figure.Cpu, it => ScriptAsync(it, "<a href=\"/p?id=7\">It's here</a> "), 2),
-        new("command/embedded/1-record", Figure.Cpu, stage => RecordsAsync(stage, 1)),
-        new("command/embedded/100-records", Figure.Cpu, stage => RecordsAsync(stage, 100), 2.5),
+        new("command/embedded/10kB-cyrillic", Figure.Cpu, it => ScriptAsync(it, Note.TextOf(10_000, 'б')), 1.3),
+        new("command/embedded/10kB-quotes", Figure.Cpu, it => ScriptAsync(it, Note.TextOf(10_000, quote: "\"")), 2),
+        new("command/embedded/1-record", Figure.Cpu, stage => RecordsAsync(stage, 1, stores: true)),
+        new("command/embedded/100-records", Figure.Cpu, stage => RecordsAsync(stage, 100, stores: false), 2.5),
+        new("command/embedded/100-records-stored", Figure.Cpu, stage => RecordsAsync(stage, 100, stores: true)),
         new("query/embedded/1-value", Figure.Cpu, ValueAsync, 20),
         new("query/embedded/10-records", Figure.Cpu, stage => PageAsync(stage, 10)),
         new("query/embedded/1k-records", Figure.Cpu, stage => PageAsync(stage, 1000), 5),
@@ -41,25 +43,27 @@ internal static class ClassRows
     private static async Task<Side[]> TextAsync(Stage stage, int bytes)
     {
         string text = Note.TextOf(bytes);
-        return [await PutsAsync(stage, Side.Ours, text), await stage.RawAsync(Callers, text.Length)];
+        return [await PutsAsync(stage, Side.Ours, text), await stage.RawAsync(Callers, Encoding.UTF8.GetBytes(text))];
     }
 
-    private static async Task<Side[]> ScriptAsync(Stage stage, string phrase) =>
+    private static async Task<Side[]> ScriptAsync(Stage stage, string text) =>
     [
-        await PutsAsync(stage, Side.Ours, Note.TextOf(10_000, phrase)),
+        await PutsAsync(stage, Side.Ours, text),
         await PutsAsync(stage, "Latin text", Note.TextOf(10_000)),
     ];
 
     /// <summary>The two lists alternate in each row, because a command that changes nothing costs less.</summary>
-    private static async Task<Side[]> RecordsAsync(Stage stage, int count)
+    private static async Task<Side[]> RecordsAsync(Stage stage, int count, bool stores)
     {
         IGroup<Notes> notes = await stage.NotesAsync(0);
         Note[][] lists = [.. Note.Many(2 * count).Chunk(count)];
         int[] turns = new int[Callers];
         return
         [
-            stage.Commands(Side.Ours, Callers, caller => notes.FileAsync(caller, lists[turns[caller] ^= 1])),
-            await stage.RawAsync(Callers, JsonSerializer.SerializeToUtf8Bytes(lists[0]).Length),
+            stage.Commands(Side.Ours, Callers, caller => stores
+                ? notes.FileAsync(caller, lists[turns[caller] ^= 1])
+                : notes.TallyAsync(caller, lists[0])),
+            await stage.RawAsync(Callers, JsonSerializer.SerializeToUtf8Bytes(lists[0])),
         ];
     }
 

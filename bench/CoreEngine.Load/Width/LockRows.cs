@@ -46,7 +46,7 @@ internal static class LockRows
     private static async Task<Side[]> CyclesAsync(Stage stage, int callers)
     {
         var provider = stage.Own(new LockProvider((await GroupsAsync(stage))[0]));
-        return [Cycles(stage, Side.Ours, callers, provider), await stage.RawAsync(callers, 16)];
+        return [Cycles(stage, Side.Ours, callers, provider), await stage.RawAsync(callers, new byte[16])];
     }
 
     private static async Task<Side[]> HeldAsync(Stage stage)

@@ -1,5 +1,6 @@
 using System;
 using System.Linq;
+using System.Text;
 using System.Threading.Tasks;
 using Microsoft.Data.Sqlite;
 
@@ -15,9 +16,24 @@ internal sealed record Note(int Id, string Text, long Cents)
 
     internal static Note[] Many(int count) => [.. Enumerable.Range(0, count).Select(Of)];
 
-    /// <summary>A text of about so many bytes of UTF-8.</summary>
-    internal static string TextOf(int bytes, string phrase = "The parcel left the depot at noon. ") =>
-        string.Concat(Enumerable.Repeat(phrase, bytes / System.Text.Encoding.UTF8.GetByteCount(phrase) + 1));
+    /// <summary>A text of about so many bytes of UTF-8. A repeated phrase would compress to almost nothing.</summary>
+    /// <param name="quote">Stands before and after each word.</param>
+    internal static string TextOf(int bytes, char firstLetter = 'a', string quote = "")
+    {
+        var random = new Random(bytes);
+        char[] letters = [.. Enumerable.Range(firstLetter, 26).Select(static it => (char)it)];
+        string[] words =
+            [.. Enumerable.Range(0, 2000).Select(_ => $"{quote}{random.GetString(letters, random.Next(3, 10))}{quote} ")];
+        var text = new StringBuilder();
+        for (int left = bytes; left > 0;)
+        {
+            string word = words[random.Next(words.Length)];
+            left -= Encoding.UTF8.GetByteCount(word);
+            _ = text.Append(word);
+        }
+
+        return text.ToString();
+    }
 
     internal static int AnyId() => Random.Shared.Next(UsualCount);
 
@@ -42,6 +58,9 @@ internal sealed partial class Notes
 
     [Command]
     public int File(int id, Note[] notes) => (_folders[id] = notes).Length;
+
+    [Command]
+    public int Tally(int id, Note[] notes) => (_notes[id] = new(id, "", Random.Shared.Next() + notes.Length)).Id;
 
     [Command]
     public int Fill(int first, int count)

@@ -74,7 +74,7 @@ internal static class ProofRows
         return
         [
             stage.Calls(Side.Ours, 1, _ => group.GetLogExcerptAsync(Any()), static it => it.IsGranted),
-            await stage.RawAsync(1, command.Length),
+            await stage.RawAsync(1, command),
         ];
 
         LineCoordinate Any() => receipts[Random.Shared.Next(count)].Coordinate;

@@ -28,7 +28,7 @@ internal static class RespRows
     [
         Row("set/resp/256B-1-connection", Benchmark("-c 1 -d 256 -t set", 3000), PeersAndFloor),
         Row("set/resp/256B", Benchmark("-c 64 -d 256 -t set", 40_000), PeersAndFloor, 1.4),
-        Row("set/resp/256B-pipelined", Benchmark("-c 64 -P 16 -d 256 -t set", 250_000), PeersAndFloor, 2),
+        Row("set/resp/256B-pipelined", PipelinedSets, PeersAndFloor, 2),
         Row("get/resp/256B-1-connection", Reads("-c 1 -t get", 15_000), Peers),
         Row("get/resp/256B", Reads("-c 64 -t get", 80_000), Peers),
         Row("get/resp/256B-pipelined", Reads("-c 64 -P 16 -t get", 600_000), Peers, 1.1),
@@ -39,7 +39,29 @@ internal static class RespRows
         Row("set/resp/256B-waitaof", (side, at, seconds) => RespLoads.CallAsync(at, side == Redis, seconds), [Redis]),
         Row("set/resp/64KiB", Benchmark("-c 16 -d 65536 -t set", 2500), PeersAndFloor),
         Row("get/resp/64KiB", Reads("-c 16 -t get", 10_000, bytes: 65_536), Peers),
+        new("set/resp/256B-pipelined-aged", Figure.Rate, AgeAsync, 2) { Stage = "resp" },
     ];
+
+    private static Load PipelinedSets => Benchmark("-c 64 -P 16 -d 256 -t set", 250_000);
+
+    /// <summary>First both servers get values of all sizes, side by side.</summary>
+    private static async Task<Side[]> AgeAsync(Stage stage)
+    {
+        string[] names = [Side.Ours, Redis];
+        long end = Environment.TickCount64 + (1000L * stage.Run.Get(WidthCommand.Age));
+        await Task.WhenAll(names.Select(name => stage.OnceAsync(name, () => StartAsync(stage, name))).Select(WriteAsync));
+        return [.. names.Select(name => SideOf(stage, name, PipelinedSets))];
+
+        async Task WriteAsync(Task<Servers> servers)
+        {
+            for (int turn = 0; Environment.TickCount64 < end; turn++)
+            {
+                int bytes = 16 << (turn * 5 % 13);
+                _ = await RespLoads.BenchmarkAsync(
+                    (await servers).Address, $"-c 16 -P 4 -d {bytes} -t set", 40_000_000 / (bytes + 1000));
+            }
+        }
+    }
 
     /// <param name="rate">About what the servers reach, which gives the number of requests.</param>
     private static Load Benchmark(string flags, int rate) => (_, server, seconds) =>

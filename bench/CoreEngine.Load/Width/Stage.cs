@@ -67,11 +67,10 @@ internal sealed class Stage(BenchRun run, double seconds) : IAsyncDisposable
     internal Side Plain<T>(string name, Func<T> call, Func<T, bool> isRight) =>
         Calls(name, 1, _ => new ValueTask<T>(call()), isRight);
 
-    /// <summary>Proposals of so many bytes, to a state machine that only counts them.</summary>
-    internal async Task<Side> RawAsync(int callers, int bytes)
+    /// <summary>Proposals of these bytes, to a state machine that only counts them.</summary>
+    internal async Task<Side> RawAsync(int callers, byte[] command)
     {
         Group group = await OnceAsync("raw", () => LeaderAsync(static _ => new EntryCounter()));
-        byte[] command = new byte[bytes];
         return Calls("raw bytes", callers, _ => group.ProposeAsync(command), it => it.Outcome == Outcome.Committed);
     }
 

@@ -42,10 +42,15 @@ internal static class TableRows
         string Next() => keys[Random.Shared.Next(rows)];
     }
 
+    /// <summary>A round is long enough for a snapshot, after which each page is copied once.</summary>
     private static async Task<Side> WritesAsync(Stage stage, string name, int rows)
     {
         (IGroup<Notes> notes, string text) = (await stage.NotesAsync(rows), Note.Of(0).Text);
-        return stage.Commands(name, Callers, _ => notes.PutAsync(Random.Shared.Next(rows), text));
+        return new(name, () => Throughput.OfAsync(() => Stage.LoopAsync(
+            Callers,
+            30 * stage.Seconds,
+            _ => notes.PutAsync(Random.Shared.Next(rows), text),
+            static result => result.Status == CommandStatus.Applied)));
     }
 
     /// <summary>Counts only the longest of one caller's writes while the leader takes snapshots.</summary>

@@ -27,6 +27,9 @@ internal static class WidthCommand
     private static readonly Option<int> Warm =
         Options.Of("--warm", "the most rounds of warm-up, which ends once the JIT is idle", 10).Within(0, 100);
 
+    internal static Option<int> Age { get; } =
+        Options.Of("--age", "seconds of mixed sizes before the row of an aged server", 60).Within(1, 86_400);
+
     internal static IEnumerable<WidthRow> All =>
     [
         .. ClassRows.All, .. TableRows.All, .. LiveRows.All, .. StoreRows.All, .. LockRows.All, .. HostedRows.All,
@@ -37,7 +40,7 @@ internal static class WidthCommand
     internal static Command Create() => BenchRun.Bind(
         new Command("width", "each feature through each interface, small and large, against a floor or a peer")
         {
-            Rows, List, Rounds, Seconds, Warm, Options.Resp, Options.Home, Options.AllowMemory,
+            Rows, List, Rounds, Seconds, Warm, Age, Options.Resp, Options.Home, Options.AllowMemory,
         },
         RunAsync);
 
@@ -130,7 +133,8 @@ internal static class WidthCommand
 
     private static async Task<bool> MeasureAsync(BenchRun run, Stage stage, WidthRow row)
     {
-        (Side[]? sides, string? failure) = await Attempt.RunAsync(_ => row.Open(stage), 3 * Patience, run.Stop);
+        TimeSpan patience = (3 * Patience) + TimeSpan.FromSeconds(run.Get(Age));
+        (Side[]? sides, string? failure) = await Attempt.RunAsync(_ => row.Open(stage), patience, run.Stop);
         if (sides is null)
         {
             Console.WriteLine($"{row.Name,-36} FAILED: {failure}");

@@ -87,7 +87,7 @@ internal sealed class CostCommand(BenchRun run)
             (Ours, () => service.MeasureAsync(HostRate, _seconds)),
             (Bare, () => bare.MeasureAsync(HostRate, _seconds)),
             (Floor, MeasureFloorAsync));
-        Judge("CPU added / floor", Added(busy, Cpu).Over(busy.Of(Floor, Cpu)), 3.5);
+        Judge("CPU added / floor", Added(busy, Cpu).Over(busy.Of(Floor, Cpu)), 3);
         Judge("context switches", busy.Of(Ours, Switches), 130);
 
         _ = await service.MeasureAsync(0, 5);

@@ -112,6 +112,10 @@ internal sealed class LiveCall
         list.Add(reader);
     }
 
+    /// <summary>Most readers have the former run's print, which an equal result would share.</summary>
+    private static bool AreEqual(byte[] print, byte[] known, Run? former) =>
+        known == print || (known != former?.Result.Print && print.SequenceEqual(known));
+
     private async Task ServeAsync()
     {
         while (!_isOver)
@@ -225,8 +229,7 @@ internal sealed class LiveCall
             foreach (LiveReader reader in readers)
             {
                 (reader.Place, reader.HasBegun) = (default, reader.HasBegun || run is not null);
-                if (print is not null && (reader.Unless == print
-                    || (reader.Unless != former?.Result.Print && print.SequenceEqual(reader.Unless))))
+                if (print is not null && AreEqual(print, reader.Unless, former))
                 {
                     reader.Unless = print;
                     Place(reader, _waiting);

@@ -307,7 +307,8 @@ public sealed class VerifiedCommit
     /// </summary>
     public VerifiedOutcome? Outcome { get; internal init; }
 
-    /// <summary>The last index that the checkpoint covers.</summary>
+    /// <summary>The last index that the checkpoint covers. Only in a log excerpt is it always at least
+    /// <see cref="Index"/>.</summary>
     public ulong CheckpointIndex => _certificate.Checkpoint.Index;
 
     /// <summary>The Merkle root of the log up to <see cref="CheckpointIndex"/>.</summary>
@@ -319,7 +320,7 @@ public sealed class VerifiedCommit
     /// <summary>The IDs of the members that signed the checkpoint.</summary>
     public IReadOnlyList<uint> Signers { get; }
 
-    /// <summary>The checkpoint's FROST signature, or null if too few members with shares were available.</summary>
+    /// <summary>A log excerpt's FROST signature, or null if too few members with shares were available.</summary>
     public ThresholdSignature? Threshold { get; internal init; }
 }
 

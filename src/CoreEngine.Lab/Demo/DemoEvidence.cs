@@ -83,7 +83,6 @@ internal static class DemoEvidence
     private static string DescribeProof(string file, TrustedKeys keys) =>
         CommitProof.Parse(File.ReadAllBytes(file)).TryVerify(keys, out VerifiedCommit? commit, out string? error)
             ? $"the last write, at index {commit.Index}, is signed by replicas {string.Join(", ", commit.Signers)}"
-                + (commit.Threshold is { IsKeyTrusted: true } ? " and by the group's shared key" : string.Empty)
                 + $", verified offline ({Path.GetFileName(file)})"
             : throw new ClusterException($"{file} is invalid: {error}");
 }

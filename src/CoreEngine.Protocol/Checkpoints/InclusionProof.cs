@@ -53,7 +53,7 @@ internal sealed record InclusionProof(
     }
 
     internal InclusionProof ToPrivate() =>
-        this with { Leaf = HistoryLeaf.Isolate(Leaf, Index), Path = [], IsPrivate = true };
+        this with { Leaf = HistoryLeaf.Isolate(Leaf, Index), Path = [], Threshold = [], IsPrivate = true };
 
     internal byte[] ToBytes()
     {

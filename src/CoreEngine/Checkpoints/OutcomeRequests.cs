@@ -22,7 +22,6 @@ internal sealed class OutcomeRequests(
     ProofRequests proofs)
 {
     private const int WaitersMax = 1024;
-    private const int CollectingMax = 32;
     private const long RetryNsMin = 1_000_000;
 
     private readonly List<Request> _waiting = [];
@@ -75,7 +74,7 @@ internal sealed class OutcomeRequests(
 
     internal void Step()
     {
-        signer.Commands.Step();
+        signer.Step();
         _ = _collecting.RemoveAll(static request => !request.IsCollecting);
         foreach (Request request in _waiting)
         {
@@ -174,7 +173,7 @@ internal sealed class OutcomeRequests(
         _ = _collecting.Remove(request);
         request.Tally = null;
         ulong index = request.Coordinate.Index;
-        if (_collecting.Count == CollectingMax || !signer.Commands.TryGet(index, out Digest? command))
+        if (_collecting.Count == OutcomeSigner.QueriesMax || !signer.Commands.TryGet(index, out Digest? command))
         {
             return true;
         }
@@ -198,7 +197,7 @@ internal sealed class OutcomeRequests(
         return true;
     }
 
-    /// <summary>Repeats the query with backoff, because a member may not have applied the command yet.</summary>
+    /// <summary>Repeats the query with backoff, because a member may drop it.</summary>
     private void Ask(Request request)
     {
         if (!outbox.HasReached(request.AskAtNs))

@@ -8,7 +8,7 @@ using CoreEngine.Snapshots;
 
 namespace CoreEngine.Checkpoints;
 
-/// <summary>Builds commit proofs, one at a time, as soon as a checkpoint covers their index.</summary>
+/// <summary>Builds commit proofs, one at a time. One with a path waits until a checkpoint covers it.</summary>
 internal sealed class ProofRequests(
     GroupContext group,
     CheckpointLedger ledger,
@@ -103,6 +103,13 @@ internal sealed class ProofRequests(
             return;
         }
 
+        request.IsPrivate &= index > group.Frontiers.Trimmed;
+        if (request.IsPrivate)
+        {
+            TryStartPrivate(request, certified);
+            return;
+        }
+
         ulong number = history.LeafOf(index);
         ulong first = history.FirstOf(number);
         HistoryLeaf? prefix = first > group.Frontiers.Trimmed ? null
@@ -115,18 +122,26 @@ internal sealed class ProofRequests(
             return;
         }
 
-        // The rest of the leaf can take a disk read for each of its entries.
-        request.IsPrivate &= index > group.Frontiers.Trimmed;
-        if (request.IsPrivate)
-        {
-            var alone = new InclusionProof(index, [], [], round.Certificate!, signature);
-            _building = (request, new LeafLoader(group, new HistoryLeaf(index), index), alone);
-            return;
-        }
-
         HistoryLeaf leaf = prefix is null ? new HistoryLeaf(first) : HistoryLeaf.Read(prefix.Bytes)!;
         var proof = new InclusionProof(index, [], history.PathOf(number, round.Version), round.Certificate!, signature);
         _building = (request, new LeafLoader(group, leaf, round.Own.Index), proof);
+    }
+
+    /// <summary>Without a path the checkpoint only names the signers, so any of theirs will do.</summary>
+    private void TryStartPrivate(Request request, CheckpointRound? certified)
+    {
+        ulong index = request.Coordinate.Index;
+        NeedsCheckpoint |= certified is null;
+
+        // Whether an entry is a retry or refused is known only once it is applied.
+        if (certified is null || index > group.Frontiers.Applied)
+        {
+            RefuseIfLate(request, RefusalCode.NoCheckpointQuorum);
+            return;
+        }
+
+        var alone = new InclusionProof(index, [], [], certified.Certificate!, []);
+        _building = (request, new LeafLoader(group, new HistoryLeaf(index), index), alone);
     }
 
     private (CheckpointRound, byte[])? Choose(Request request, CheckpointRound? certified, ulong index)

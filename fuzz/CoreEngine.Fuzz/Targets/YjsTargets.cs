@@ -74,7 +74,7 @@ internal static class YjsTargets
 
     private static UpdateSet Merge(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, bool keepsDeleted = false)
     {
-        var set = new UpdateSet(keepsDeleted);
+        var set = new UpdateSet(keepsDeleted) { BlockStructs = 2 };
         _ = set.Add(first);
         _ = set.Add(second);
         return set;

@@ -1,4 +1,5 @@
 using System;
+using System.Text;
 using System.Text.Unicode;
 
 namespace CoreEngine.Yjs.Format;
@@ -10,10 +11,16 @@ internal ref struct Lib0Reader(ReadOnlySpan<byte> bytes)
     /// <summary>The largest integer that JavaScript holds exactly.</summary>
     internal const long IntegerMax = (1L << 53) - 1;
 
+    private const int NumberBytesMax = 8;
+    private const string OutOfRange = "a number is out of range";
+
     /// <summary>The bytes not yet read. Empty after an error.</summary>
     internal ReadOnlySpan<byte> Rest { get; private set; } = bytes;
 
     internal string? Error { get; private set; }
+
+    /// <summary>How many numbers were not in their shortest form.</summary>
+    internal int PaddedNumbers { get; private set; }
 
     /// <summary>Records an error unless the condition holds.</summary>
     internal void Require(bool condition, string error)
@@ -38,16 +45,22 @@ internal ref struct Lib0Reader(ReadOnlySpan<byte> bytes)
     /// <summary>Reads an unsigned integer: seven bits a byte, the lowest first.</summary>
     internal long ReadNumber(long max = IntegerMax)
     {
+        ReadOnlySpan<byte> rest = Rest;
         long value = 0;
-        byte next = 0x80;
-        for (int shift = 0; next >= 0x80 && shift < 56; shift += 7)
+        for (int i = 0; i < rest.Length && i < NumberBytesMax; i++)
         {
-            next = ReadByte();
-            value |= (long)(next & 0x7F) << shift;
+            value |= (long)(rest[i] & 0x7F) << unchecked(7 * i);
+            if (rest[i] < 0x80)
+            {
+                PaddedNumbers += rest[i] == 0 && i > 0 ? 1 : 0;
+                Rest = rest[(i + 1)..];
+                Require(value <= max, OutOfRange);
+                return value <= max ? value : 0;
+            }
         }
 
-        Require(next < 0x80 && value <= max, "a number is out of range");
-        return Error is null ? value : 0;
+        Require(false, rest.Length < NumberBytesMax ? "the data ends early" : OutOfRange);
+        return 0;
     }
 
     /// <summary>Reads the number of elements that follow, each of which takes at least one byte.</summary>
@@ -61,11 +74,17 @@ internal ref struct Lib0Reader(ReadOnlySpan<byte> bytes)
     internal ReadOnlySpan<byte> ReadBytes() => Take(ReadNumber());
 
     /// <summary>Reads a string and returns its valid UTF-8.</summary>
-    internal ReadOnlySpan<byte> ReadString()
+    internal ReadOnlySpan<byte> ReadString() => ReadString(out _);
+
+    /// <param name="units">The number of its UTF-16 code units.</param>
+    internal ReadOnlySpan<byte> ReadString(out int units)
     {
         ReadOnlySpan<byte> text = ReadBytes();
-        Require(Utf8.IsValid(text), "a string is not UTF-8");
-        return Error is null ? text : default;
+        bool isAscii = Ascii.IsValid(text);
+        Require(isAscii || Utf8.IsValid(text), "a string is not UTF-8");
+        text = Error is null ? text : default;
+        units = isAscii ? text.Length : Encoding.UTF8.GetCharCount(text);
+        return text;
     }
 
     /// <summary>Returns what was read since <see cref="Rest"/> was <paramref name="start"/>.</summary>

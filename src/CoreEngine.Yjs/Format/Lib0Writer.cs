@@ -21,6 +21,16 @@ internal static class Lib0Writer
         writer.Advance(length + 1);
     }
 
+    /// <summary>Writes two numbers, or nothing for <see cref="Run.None"/>.</summary>
+    internal static void WritePair(this ArrayBufferWriter<byte> writer, (long First, int Second) pair)
+    {
+        if (pair != Run.None)
+        {
+            writer.WriteNumber(pair.First);
+            writer.WriteNumber(pair.Second);
+        }
+    }
+
     /// <summary>Writes a byte array, or a string's UTF-8, after its length.</summary>
     internal static void WriteBytes(this ArrayBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
     {

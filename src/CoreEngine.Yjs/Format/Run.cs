@@ -8,7 +8,15 @@ namespace CoreEngine.Yjs.Format;
 internal enum Kind : byte
 {
     Collected, Deleted, Json, Binary, String, Embed, Format, Type, Any, Subdocument, Skip,
+
+    /// <summary>Not in the format: a <see cref="StructBlock"/>.</summary>
+    Block,
 }
+
+/// <summary>What reading a struct shows without decoding it.</summary>
+/// <param name="IsPlain">It is no gap, and its flags are as <see cref="StructWriter"/> would write them.</param>
+internal readonly record struct StructHead(
+    Kind Kind, int End, (long Client, int Clock) Origin, (long Client, int Clock) RightOrigin, bool IsPlain);
 
 /// <summary>A Yjs struct or a part of one: the consecutive clocks [Start, End) of one client.</summary>
 /// <remarks>Each clock after the first has the clock before it as its origin. Slices share their content.</remarks>
@@ -36,12 +44,20 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
     /// <summary>The index of the first clock in <see cref="Text"/> or <see cref="Bounds"/>.</summary>
     internal int Offset { get; init; }
 
+    /// <summary>The structs of a <see cref="Kind.Block"/>, which has no other content and cannot be sliced.</summary>
+    internal StructBlock? Block { get; init; }
+
     internal int Length => End - Start;
 
+    internal int Structs => Block?.Count ?? 1;
+
     /// <summary>An estimate, with a typical header.</summary>
-    internal long EncodedBytes => 12L + Parent.Length + (Kind == Kind.String
-        ? Encoding.UTF8.GetByteCount(Characters)
-        : Kind > Kind.Deleted ? ValuesAt(0, Length).Length : 0);
+    internal long EncodedBytes => 12L + Parent.Length + Kind switch
+    {
+        Kind.String => Encoding.UTF8.GetByteCount(Characters),
+        Kind.Block => Block!.Bytes.Length,
+        _ => Kind > Kind.Deleted ? ValuesAt(0, Length).Length : 0,
+    };
 
     internal ReadOnlySpan<char> Characters => Text.AsSpan(Offset, Length);
 
@@ -85,7 +101,10 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
     /// <summary>Returns true if one struct can hold the previous run and this one.</summary>
     internal bool Continues(Run previous) =>
         Start == previous.End && Kind == previous.Kind && RightOrigin == previous.RightOrigin && !BranchesAt(Start)
-        && Kind is Kind.Collected or Kind.Deleted or Kind.Json or Kind.String or Kind.Any;
+        && CanJoin(Kind);
+
+    internal static bool CanJoin(Kind kind) =>
+        kind is Kind.Collected or Kind.Deleted or Kind.Json or Kind.String or Kind.Any;
 
     /// <summary>Takes the lesser of two versions of the same clocks; this instance if nothing changes.</summary>
     /// <remarks>Position ranks before content, so that dropping deleted content does not change the choice.</remarks>

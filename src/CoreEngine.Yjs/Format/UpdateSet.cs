@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Text;
 
 namespace CoreEngine.Yjs.Format;
 
@@ -29,15 +28,21 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
     /// <summary>The structs that were merged since the last rebuild, including its own.</summary>
     internal long MergedRuns { get; private set; }
 
-    private long RunCount => _clients.Values.Sum(static history => history.Runs.Count());
+    /// <summary>The least number of structs in a <see cref="StructBlock"/>. No result depends on it.</summary>
+    internal int BlockStructs { get; init; } = 64;
+
+    private IEnumerable<Run> Runs => _clients.Values.SelectMany(static history => history.Runs);
+
+    private long RunCount => Runs.Sum(static run => (long)run.Structs);
 
     /// <summary>Adds an update that passed validation. Returns false if it brought nothing new.</summary>
-    internal bool Add(ReadOnlySpan<byte> update)
+    /// <param name="size">Saves measuring the update again.</param>
+    internal bool Add(ReadOnlySpan<byte> update, UpdateSize? size = null)
     {
         // The first update is usually a room's union, which a rebuild would not shrink.
         long cost = _clients.Count == 0 ? -2L * update.Length : update.Length;
         bool changed;
-        using (ReserveFor(update))
+        using (ReserveFor(update, size))
         {
             changed = Merge(update, apply: true);
             _bytesUntilRebuild -= changed ? cost : 0;
@@ -72,7 +77,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
 
         using IDisposable? memory = ReserveFor(update);
         List<Run> runs = [];
-        _ = YjsUpdate.Read(update, runs, null);
+        _ = YjsUpdate.Read(update, runs, null, BlockStructs);
         List<(Run Piece, Run? Held)> rewrites = [.. runs.SelectMany(Align)
             .Where(static it => it.Piece.Rewrites(it.Held) || it.Held?.Rewrites(it.Piece) == true)];
         if (rewrites.Count == 0)
@@ -94,7 +99,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         using IDisposable? memory = ReserveFor(update);
         List<Run> runs = [];
         List<(long, int, int)> deletions = [];
-        _ = YjsUpdate.Read(update, runs, deletions);
+        _ = YjsUpdate.Read(update, runs, deletions, BlockStructs);
         UpdateSet rest = new(keepsDeleted, reserve);
         foreach ((Run piece, Run? held) in runs.SelectMany(Align))
         {
@@ -124,10 +129,18 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
     /// <summary>Forgets the items of deleted types, as a Yjs client does when it loads them.</summary>
     internal void Collect()
     {
-        using IDisposable? memory = reserve?.Invoke(CollectingBytesPerRun * RunCount);
+        if (keepsDeleted || !_clients.Values.SelectMany(static history => history.Decode()).Any(HasDeletedParent))
+        {
+            return;
+        }
+
+        using IDisposable? memory = reserve?.Invoke(Runs.Sum(static run => run.Block is { } block
+            ? (2L * block.Bytes.Length) + (YjsUpdate.DecodedPartBytes * block.Count)
+            : CollectingBytesPerRun));
+        var decoded = _clients.ToDictionary(static it => it.Key, static it => it.Value.Decode().ToArray());
         Dictionary<Run, bool> isOrphan = new((int)RunCount, ReferenceEqualityComparer.Instance);
         List<Run> siblings = [];
-        foreach (Run first in keepsDeleted ? [] : _clients.Values.SelectMany(static history => history.Runs))
+        foreach (Run first in decoded.Values.SelectMany(static runs => runs))
         {
             // Origins lead to the sibling that names the parent. Marking each run at once ends a cycle.
             Run? run = first;
@@ -135,7 +148,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
             {
                 siblings.Add(run);
                 (long client, int clock) = run.Origin == Run.None ? run.RightOrigin : run.Origin;
-                run = HistoryOf(client, create: false)?.Find(clock);
+                run = decoded.TryGetValue(client, out Run[]? runs) ? ClientHistory.Find(runs, clock) : null;
             }
 
             if (run is null ? HasDeletedParent(siblings[^1]) : isOrphan[run])
@@ -158,7 +171,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         writer.WriteNumber(listed.Count);
         foreach ((long client, ClientHistory history) in listed)
         {
-            Write(writer, (client, history.Clock));
+            writer.WritePair((client, history.Clock));
         }
 
         return writer.WrittenSpan.ToArray();
@@ -186,8 +199,8 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         return reader.Error is null;
     }
 
-    private IDisposable? ReserveFor(ReadOnlySpan<byte> update) =>
-        update.Length > SmallUpdateBytesMax ? reserve?.Invoke(YjsUpdate.DecodedBytes(update)) : null;
+    private IDisposable? ReserveFor(ReadOnlySpan<byte> update, UpdateSize? size = null) =>
+        update.Length > SmallUpdateBytesMax ? reserve?.Invoke((size ?? YjsUpdate.Measure(update)).DecodedBytes) : null;
 
     /// <summary>Joins runs and frees deleted content. The bytes added since the last rebuild pay for it.</summary>
     private void Rebuild()
@@ -218,7 +231,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
     {
         List<Run> runs = [];
         List<(long, int, int)> deletions = [];
-        if (YjsUpdate.Read(update, runs, deletions) is string error)
+        if (YjsUpdate.Read(update, runs, deletions, BlockStructs) is string error)
         {
             throw new ArgumentException($"The Yjs update is invalid: {error}.", nameof(update));
         }
@@ -227,7 +240,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         foreach (Run run in runs)
         {
             bool isNew = HistoryOf(run.Client, apply)?.Merge(run, apply) ?? true;
-            MergedRuns += isNew && apply ? 1 : 0;
+            MergedRuns += isNew && apply ? run.Structs : 0;
             changed |= isNew;
         }
 
@@ -271,91 +284,21 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
         writer.WriteNumber(missing.Count);
         foreach (Run[] runs in missing)
         {
-            WriteClient(writer, runs);
+            writer.WriteNumber(StructWriter.Count(runs));
+            writer.WritePair((runs[0].Client, runs[0].Start));
+            StructWriter.Write(writer, runs);
         }
 
         writer.WriteNumber(_clients.Values.Count(history => history.Deleted.Count > 0));
         foreach ((long client, ClientHistory history) in _clients.Where(pair => pair.Value.Deleted.Count > 0))
         {
-            Write(writer, (client, history.Deleted.Count));
+            writer.WritePair((client, history.Deleted.Count));
             foreach ((int start, int end) in history.Deleted)
             {
-                Write(writer, (start, end - start));
+                writer.WritePair((start, end - start));
             }
         }
 
         return writer.WrittenSpan.ToArray();
-    }
-
-    private static void WriteClient(ArrayBufferWriter<byte> writer, Run[] runs)
-    {
-        (ArrayBufferWriter<byte> structs, ArrayBufferWriter<char> text) = (new(), new());
-        int count = 0;
-        for (int first = 0, next = 1; next <= runs.Length; next++)
-        {
-            if (next < runs.Length && runs[next].Continues(runs[next - 1]))
-            {
-                continue;
-            }
-
-            WriteStruct(structs, runs.AsSpan(first..next), text);
-            first = next;
-            count++;
-            if (next < runs.Length && runs[next - 1].End < runs[next].Start)
-            {
-                Write(structs, ((long)Kind.Skip, runs[next].Start - runs[next - 1].End));
-                count++;
-            }
-        }
-
-        writer.WriteNumber(count);
-        Write(writer, (runs[0].Client, runs[0].Start));
-        writer.Write(structs.WrittenSpan);
-    }
-
-    /// <param name="text">A buffer to reuse.</param>
-    private static void WriteStruct(ArrayBufferWriter<byte> writer, Span<Run> runs, ArrayBufferWriter<char> text)
-    {
-        Run first = runs[0];
-        int flags = (first.Origin != Run.None ? YjsUpdate.OriginFlag : 0) | (first.HasKey ? YjsUpdate.KeyFlag : 0)
-            | (first.RightOrigin != Run.None ? YjsUpdate.RightOriginFlag : 0);
-        writer.GetSpan(1)[0] = (byte)(flags | (int)first.Kind);
-        writer.Advance(1);
-        Write(writer, first.Origin);
-        Write(writer, first.RightOrigin);
-        writer.Write(first.Parent);
-        if (first.Kind is Kind.Collected or Kind.Deleted or Kind.Json or Kind.Any)
-        {
-            writer.WriteNumber(runs[^1].End - first.Start);
-        }
-
-        if (first.Kind == Kind.String)
-        {
-            // Half a surrogate pair becomes U+FFFD, which keeps the length, as it does when Yjs splits a pair.
-            text.ResetWrittenCount();
-            foreach (Run run in runs)
-            {
-                text.Write(run.Characters);
-            }
-
-            writer.WriteNumber(Encoding.UTF8.GetByteCount(text.WrittenSpan));
-            Encoding.UTF8.GetBytes(text.WrittenSpan, writer);
-        }
-        else if (first.Kind > Kind.Deleted)
-        {
-            foreach (Run run in runs)
-            {
-                writer.Write(run.ValuesAt(0, run.Length));
-            }
-        }
-    }
-
-    private static void Write(ArrayBufferWriter<byte> writer, (long First, int Second) pair)
-    {
-        if (pair != Run.None)
-        {
-            writer.WriteNumber(pair.First);
-            writer.WriteNumber(pair.Second);
-        }
     }
 }

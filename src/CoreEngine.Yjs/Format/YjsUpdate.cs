@@ -6,6 +6,11 @@ using System.Text.Json;
 
 namespace CoreEngine.Yjs.Format;
 
+/// <param name="Clocks">The clocks whose content the update holds.</param>
+/// <param name="DecodedBytes">Roughly the heap that it takes once all its structs are decoded and merged.</param>
+/// <param name="Error">Null if it is valid.</param>
+internal readonly record struct UpdateSize(long Clocks, long DecodedBytes, string? Error);
+
 /// <summary>Reads and validates version 1 of Yjs's update format (docs/internals/yjs.md).</summary>
 internal static class YjsUpdate
 {
@@ -52,33 +57,35 @@ internal static class YjsUpdate
     /// <summary>Also limits the update's parts. A merged room may have more.</summary>
     internal static bool TryAccept(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error)
     {
-        error = Read(update, null, null, PartsMax);
+        long parts = PartsMax;
+        error = Read(update, null, null, ref parts, out _);
         return error is null;
     }
 
-    /// <summary>Validates an update, and counts the clocks whose content it holds.</summary>
-    internal static long CountContent(ReadOnlySpan<byte> update, out string? error)
-    {
-        long parts = long.MaxValue;
-        error = Read(update, null, null, ref parts, out long clocks);
-        return clocks;
-    }
-
-    /// <summary>Roughly the heap that an update takes once it is decoded and merged.</summary>
-    internal static long DecodedBytes(ReadOnlySpan<byte> update)
+    /// <summary>Validates an update, and counts what it holds.</summary>
+    internal static UpdateSize Measure(ReadOnlySpan<byte> update)
     {
         long left = long.MaxValue;
-        _ = Read(update, null, null, ref left, out _);
-        return (2L * update.Length) + (DecodedPartBytes * (long.MaxValue - left));
+        string? error = Read(update, null, null, ref left, out long clocks);
+        return new(clocks, (2L * update.Length) + (DecodedPartBytes * (long.MaxValue - left)), error);
     }
 
     /// <summary>Adds the update's structs and deleted ranges to the lists. Returns the error, if any.</summary>
+    /// <param name="blockStructs">The least number of structs in a <see cref="StructBlock"/>.</param>
     internal static string? Read(
-        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, long parts = long.MaxValue) =>
-        Read(update, runs, deletions, ref parts, out _);
+        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, int blockStructs = int.MaxValue)
+    {
+        long parts = long.MaxValue;
+        return Read(update, runs, deletions, ref parts, out _, blockStructs);
+    }
 
     private static string? Read(
-        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, ref long parts, out long clocks)
+        ReadOnlySpan<byte> update,
+        List<Run>? runs,
+        List<(long, int, int)>? deletions,
+        ref long parts,
+        out long clocks,
+        int blockStructs = int.MaxValue)
     {
         clocks = 0;
         var reader = new Lib0Reader(update);
@@ -88,9 +95,15 @@ internal static class YjsUpdate
             int structs = ReadParts(ref reader, ref parts);
             (long client, int clock) = ReadId(ref reader);
             reader.Require(clients.Add(client), "a client's structs are listed twice");
+            if (structs > blockStructs)
+            {
+                StructBlock.ReadAll(ref reader, (client, clock), structs, blockStructs, runs!);
+                continue;
+            }
+
             for (; structs > 0 && reader.Error is null; structs--)
             {
-                (Kind kind, int end) = ReadStruct(ref reader, client, clock, runs);
+                (Kind kind, int end, _, _, _) = ReadStruct(ref reader, client, clock, runs);
                 clocks += kind is > Kind.Deleted and not Kind.Skip ? end - clock : 0;
                 clock = end;
             }
@@ -133,7 +146,7 @@ internal static class YjsUpdate
     }
 
     /// <param name="runs">Gets the struct, unless it is a gap. Null only validates it.</param>
-    private static (Kind Kind, int End) ReadStruct(ref Lib0Reader reader, long client, int clock, List<Run>? runs)
+    internal static StructHead ReadStruct(ref Lib0Reader reader, long client, int clock, List<Run>? runs)
     {
         byte info = reader.ReadByte();
         var kind = (Kind)(info & 0x1F);
@@ -142,30 +155,30 @@ internal static class YjsUpdate
             reader.Require(info == (byte)kind, "a struct that is not an item has an item's flags");
             int last = EndOf(ref reader, clock, reader.ReadNumber());
             (kind == Kind.Skip ? null : runs)?.Add(new Run(client, clock, last, kind));
-            return (kind, last);
+            return new(kind, last, Run.None, Run.None, IsPlain: kind != Kind.Skip);
         }
 
         (long, int) origin = (info & OriginFlag) != 0 ? ReadReference(ref reader, client, clock) : Run.None;
         (long, int) right = (info & RightOriginFlag) != 0 ? ReadReference(ref reader, client, clock) : Run.None;
         bool hasParent = (info & (OriginFlag | RightOriginFlag)) == 0;
         bool hasKey = hasParent && (info & KeyFlag) != 0;
-        byte[] parent = hasParent ? ReadParent(ref reader, client, clock, hasKey) : [];
-        ReadOnlySpan<byte> text = kind == Kind.String ? reader.ReadString() : default;
-        int units = Encoding.UTF8.GetCharCount(text);
-        (byte[] values, int[] bounds) = kind is Kind.String or Kind.Deleted ? ([], []) : ReadValues(ref reader, kind);
-        long length = kind == Kind.Deleted ? reader.ReadNumber() : Math.Max(units, bounds.Length - 1);
-        int end = EndOf(ref reader, clock, length);
+        ReadOnlySpan<byte> parent = hasParent ? ReadParent(ref reader, client, clock, hasKey) : default;
+        (int length, int[] bounds) = (0, []);
+        ReadOnlySpan<byte> content = kind == Kind.String ? reader.ReadString(out length)
+            : kind == Kind.Deleted ? default
+            : ReadValues(ref reader, kind, runs is not null, out length, out bounds);
+        int end = EndOf(ref reader, clock, kind == Kind.Deleted ? reader.ReadNumber() : length);
         runs?.Add(new Run(client, clock, end, kind)
         {
             Origin = origin,
             RightOrigin = right,
-            Parent = parent,
+            Parent = parent.ToArray(),
             HasKey = hasKey,
-            Text = Encoding.UTF8.GetString(text),
-            Values = values,
+            Text = kind == Kind.String ? Encoding.UTF8.GetString(content) : "",
+            Values = kind == Kind.String ? [] : content.ToArray(),
             Bounds = bounds,
         });
-        return (kind, end);
+        return new(kind, end, origin, right, IsPlain: hasParent || (info & KeyFlag) == 0);
     }
 
     private static (long, int) ReadReference(ref Lib0Reader reader, long client, int clock)
@@ -176,7 +189,7 @@ internal static class YjsUpdate
         return id;
     }
 
-    private static byte[] ReadParent(ref Lib0Reader reader, long client, int clock, bool hasKey)
+    private static ReadOnlySpan<byte> ReadParent(scoped ref Lib0Reader reader, long client, int clock, bool hasKey)
     {
         ReadOnlySpan<byte> start = reader.Rest;
         bool isRoot = reader.ReadNumber(max: 1) == 1;
@@ -194,20 +207,25 @@ internal static class YjsUpdate
             reader.ReadString();
         }
 
-        return reader.Since(start).ToArray();
+        return reader.Since(start);
     }
 
-    private static (byte[] Values, int[] Bounds) ReadValues(ref Lib0Reader reader, Kind kind)
+    private static ReadOnlySpan<byte> ReadValues(
+        scoped ref Lib0Reader reader, Kind kind, bool needsBounds, out int count, out int[] bounds)
     {
-        int[] bounds = new int[1 + (kind is Kind.Json or Kind.Any ? reader.ReadCount() : 1)];
+        count = kind is Kind.Json or Kind.Any ? reader.ReadCount() : 1;
+        bounds = needsBounds ? new int[1 + count] : [];
         ReadOnlySpan<byte> start = reader.Rest;
-        for (int i = 1; i < bounds.Length && reader.Error is null; i++)
+        for (int i = 1; i <= count && reader.Error is null; i++)
         {
             SkipValue(ref reader, kind);
-            bounds[i] = reader.Since(start).Length;
+            if (needsBounds)
+            {
+                bounds[i] = reader.Since(start).Length;
+            }
         }
 
-        return (reader.Since(start).ToArray(), bounds);
+        return reader.Since(start);
     }
 
     private static void SkipValue(ref Lib0Reader reader, Kind kind)

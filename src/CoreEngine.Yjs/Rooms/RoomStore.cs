@@ -210,7 +210,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
             // A room must not grow beyond what the replica can load and send to a new client.
             long needed = (UpdateSet.EncodingFactor * (_encoded.Size + _encoded.Added + update.Length))
                 + (YjsUpdate.DecodedPartBytes * _content.MergedRuns);
-            Control.RequireFree((onlyDeletes ? 0 : needed) + YjsUpdate.DecodedBytes(update));
+            Control.RequireFree((onlyDeletes ? 0 : needed) + YjsUpdate.Measure(update).DecodedBytes);
         }
 
         // An update without deletions ends with zero.
@@ -237,7 +237,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         if (union is not null && !await LacksHistoryAsync(wantsHistory).ConfigureAwait(false))
         {
             // The union is stored, collected from its parts and decoded before any entry is freed.
-            Control.RequireFree((4L * union.Length) + YjsUpdate.DecodedBytes(union));
+            Control.RequireFree((4L * union.Length) + YjsUpdate.Measure(union).DecodedBytes);
 
             // The key depends on those that it replaces, so concurrent compactions never replace each other's result.
             byte[] keys = Encoding.UTF8.GetBytes(string.Concat(replaced.Order(StringComparer.Ordinal)));
@@ -286,7 +286,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
             // Encoding updates the size that IsWasteful compares with.
             byte[] union = Encode();
             bool holdsDeleted = isLast
-                && _entries.Values.Sum(static entry => entry.Clocks) > YjsUpdate.CountContent(union, out _);
+                && _entries.Values.Sum(static entry => entry.Clocks) > YjsUpdate.Measure(union).Clocks;
             return IsWasteful || holdsDeleted ? (union, [.. _entries.Keys]) : (null, []);
         }
     }
@@ -406,15 +406,16 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     private void ApplyInOrder(IReadOnlyDictionary<string, byte[]> all)
     {
-        using IDisposable? memory = Control.ReserveToLoad(all.Where(it => !_entries.ContainsKey(it.Key)));
+        using IDisposable? memory =
+            Control.ReserveToLoad(all.Where(it => !_entries.ContainsKey(it.Key)), out var joined);
         foreach (string key in all.Keys.Order(StringComparer.Ordinal))
         {
-            Apply(key, all[key]);
+            Apply(key, all[key], joined);
         }
     }
 
     /// <summary>Records that an entry is stored, or with null that it was removed. Repeating it is harmless.</summary>
-    private void Apply(string key, byte[]? value)
+    private void Apply(string key, byte[]? value, Dictionary<string, Joined>? joined = null)
     {
         string id = key.Split('/')[0];
         lock (_gate)
@@ -429,7 +430,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
                 parts[key] = value;
                 if (id == key || parts.Count == NumberIn(id, CountField))
                 {
-                    Include(parts);
+                    Include(parts, Control.Join(parts.Values, joined?.GetValueOrDefault(id)));
                     _ = _parts.Remove(id);
                 }
                 else
@@ -457,10 +458,9 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         }
     }
 
-    private void Include(SortedList<string, byte[]> parts)
+    private void Include(SortedList<string, byte[]> parts, Joined whole)
     {
-        byte[] update = Control.Join(parts.Values);
-        long clocks = YjsUpdate.CountContent(update, out string? error);
+        (byte[] update, (long clocks, _, string? error)) = whole;
         if (error is not null)
         {
             throw new IOException($"Entry '{parts.Keys[0]}' of document '{document.Name}' is no Yjs update: {error}.");
@@ -472,7 +472,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         }
 
         byte[]? before = _relay is not null && parts.Keys[0][0] == UnionKind ? _content.StateVector() : null;
-        if (_content.Add(update))
+        if (_content.Add(update, update == whole.Bytes ? whole.Size : null))
         {
             // Clients have nearly all of a compacted room.
             if (before is not null && _content.TryEncodeSince(before, out byte[] missing))

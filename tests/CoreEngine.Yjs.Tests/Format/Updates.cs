@@ -32,9 +32,10 @@ internal static class Updates
         return [0, 1, 1, 1, .. writer.WrittenSpan];
     }
 
+    /// <summary>Uses the smallest blocks, so that small updates have some.</summary>
     internal static UpdateSet Merge(params IEnumerable<byte[]> updates)
     {
-        var set = new UpdateSet();
+        var set = new UpdateSet { BlockStructs = 2 };
         foreach (byte[] update in updates)
         {
             set.Add(update);

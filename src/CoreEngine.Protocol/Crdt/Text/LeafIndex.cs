@@ -5,13 +5,17 @@ namespace CoreEngine.Protocol.Crdt.Text;
 
 /// <summary>Maps ranges of character IDs to the leaves that hold them. Leaf 0 means that an ID is unknown.</summary>
 /// <remarks>IDs are grouped in pages of 256. A page is a count followed by sorted marks, each an 8-bit offset and the
-/// 24-bit leaf that applies from there on. Splitting or merging runs inside a leaf changes nothing here.</remarks>
+/// 24-bit leaf that applies from there on. A page with many marks becomes a table of each ID's leaf, which needs no
+/// search. Splitting or merging runs inside a leaf changes nothing here.</remarks>
 internal sealed class LeafIndex
 {
     private const int PageBits = 8;
     private const int PageIds = 1 << PageBits;
     private const int LeafBits = 24;
     private const uint LeafMask = (1 << LeafBits) - 1;
+
+    /// <summary>A table then takes about as much memory as the runs that these marks stand for.</summary>
+    private const int MarksMax = 43;
 
     private readonly Dictionary<ulong, uint[]> _pages = [];
 
@@ -50,7 +54,13 @@ internal sealed class LeafIndex
         int offset = (int)(id % PageIds);
         int leaf = 0;
         length = PageIds - offset;
-        if (PageAt(id >> PageBits) is { } page)
+        uint[]? page = PageAt(id >> PageBits);
+        if (page is { Length: PageIds })
+        {
+            leaf = (int)page[offset];
+            length = leaf == 0 && page.AsSpan(offset).IndexOfAnyExcept(0u) is > 0 and int unknown ? unknown : length;
+        }
+        else if (page is not null)
         {
             int next = FirstFrom(page, offset + 1);
             length = next <= page[0] ? (int)(page[next] >> LeafBits) - offset : length;
@@ -86,6 +96,33 @@ internal sealed class LeafIndex
     private void Assign(ulong key, int from, int to, uint leaf)
     {
         uint[] page = PageAt(key) ?? (_pages[key] = _recent = new uint[10]);
+        page = page.Length < PageIds && page[0] > MarksMax ? _pages[key] = _recent = TableOf(page) : page;
+        if (page.Length < PageIds)
+        {
+            Mark(key, page, from, to, leaf);
+            return;
+        }
+
+        Span<uint> ids = page.AsSpan(from..to);
+        HasOverwritten = HasOverwritten || ids.ContainsAnyExcept(0u);
+        ids.Fill(leaf);
+    }
+
+    private static uint[] TableOf(uint[] page)
+    {
+        uint[] table = new uint[PageIds];
+        for (int mark = (int)page[0], end = PageIds; mark > 0; mark--)
+        {
+            int start = (int)(page[mark] >> LeafBits);
+            table.AsSpan(start..end).Fill(page[mark] & LeafMask);
+            end = start;
+        }
+
+        return table;
+    }
+
+    private void Mark(ulong key, uint[] page, int from, int to, uint leaf)
+    {
         int count = (int)page[0];
         int first = FirstFrom(page, from);
         int end = first;

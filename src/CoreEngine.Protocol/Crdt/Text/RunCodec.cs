@@ -9,6 +9,8 @@ namespace CoreEngine.Protocol.Crdt.Text;
 /// <param name="editors">The local index of each editor that the snapshot names.</param>
 internal sealed class RunCodec(RunTree tree, List<int> editors)
 {
+    private const int RecentRuns = 256;
+
     // The head byte: a length of 1 to 7 (0: a varint follows), the deleted bit, and how each origin is found.
     private const int LengthMask = 0b111;
     private const int Deleted = 0b1000;
@@ -22,6 +24,10 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
     private const int RightIsNeighbour = 0b0100_0000;
     private const int RightIsImplied = 0b1000_0000;
     private const int RightFollows = 0b1100_0000;
+
+    /// <summary>The last ID and the right origin of recent runs, by that ID. Most left origins are among them, which
+    /// saves searching the tree.</summary>
+    private readonly (ulong Last, ulong Right)[] _recent = new (ulong, ulong)[RecentRuns];
 
     /// <param name="named">Receives the editors in the order of their first use.</param>
     /// <returns>The number of runs.</returns>
@@ -101,6 +107,7 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
             tree.Append(ref run, content[..units]);
             content = content[units..];
             neighbour = run.End - 1;
+            _recent[neighbour % RecentRuns] = (neighbour, run.Right);
         }
 
         return content.IsEmpty && !tree.HasDuplicates();
@@ -124,6 +131,8 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
     /// character after its left origin.</summary>
     private static ulong ImpliedRight(RunTree tree, in TextRun run) =>
         run.Left == run.Id - 1 && tree.Find(run.Left) is { IsNone: false } first ? first.Run.Right : run.Left + 1;
+
+    private bool IsRecent(ulong id) => _recent[id % RecentRuns].Last == id;
 
     private bool TryReadStart(ref ByteReader reader, ulong neighbour, out byte head, out ulong id)
     {
@@ -156,9 +165,10 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
                 return true;
             case LeftIsPreviousId:
                 run.Left = run.Id - 1;
-                return tree.Contains(run.Left);
+                return IsRecent(run.Left) || tree.Contains(run.Left);
             default:
-                return TryReadId(ref reader, run.Id, out run.Left) && (run.Left == 0 || tree.Contains(run.Left));
+                return TryReadId(ref reader, run.Id, out run.Left)
+                    && (run.Left == 0 || IsRecent(run.Left) || tree.Contains(run.Left));
         }
     }
 
@@ -167,7 +177,9 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
     {
         if ((head & RightMask) == RightIsImplied)
         {
-            run.Right = ImpliedRight(tree, run);
+            run.Right = run.Left == run.Id - 1 && IsRecent(run.Left)
+                ? _recent[run.Left % RecentRuns].Right
+                : ImpliedRight(tree, run);
             return run.Left != 0;
         }
 

@@ -139,12 +139,19 @@ internal sealed class RunTree
     /// <summary>Fills a span with the visible text from a character on.</summary>
     internal void CopyTo(RunSpot spot, Span<char> target)
     {
-        for (; !target.IsEmpty; spot = spot.Next)
+        int skipped = target.IsEmpty || spot.Run.IsDeleted ? 0 : UnitsIn(spot.Run, spot.Offset);
+        for ((RunNode leaf, int first, _) = spot; !target.IsEmpty; (leaf, first) = (leaf.Next!, 0))
         {
-            ReadOnlySpan<char> content = ContentOf(spot, spot.Remaining);
-            content = content[..int.Min(content.Length, target.Length)];
-            content.CopyTo(target);
-            target = target[content.Length..];
+            foreach (ref TextRun run in leaf.Runs.AsSpan(first..leaf.Count))
+            {
+                if (!run.IsDeleted)
+                {
+                    int units = int.Min(run.Units - skipped, target.Length);
+                    _content.AsSpan(run.Content + skipped, units).CopyTo(target);
+                    target = target[units..];
+                    skipped = 0;
+                }
+            }
         }
     }
 

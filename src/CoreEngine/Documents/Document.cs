@@ -64,6 +64,8 @@ public sealed class Document
 
     internal DocumentReplication Replication => _replication;
 
+    internal RecentTexts RecentTexts => _partition?.RecentTexts ?? (field ??= new());
+
     /// <summary>The path of the document's keyspace; empty for a numbered document.</summary>
     internal byte[] Root => _scope?.Root ?? [];
 

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Clients;
@@ -50,6 +51,44 @@ public sealed class DocumentTextTests : IDisposable
 
         _ = await documents[0].Map("pages").RemoveAsync("note", 1, Token);
         Assert.Equal([new(0, 9, "")], (await a.PullAsync(default, Token)).Value!);
+    }
+
+    [SimulatedFact]
+    public async Task A_read_merges_only_new_edits_until_a_snapshot_or_removal_arrives()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document document = (await OpenAsync(cluster, 1, Token))[0];
+        byte[] path = NoteOf(document).Handle.Path;
+        await AppendAsync(document, "one");
+        DecodedText first = await ReadAndHoldAsync("one");
+
+        await AppendAsync(document, " two");
+        DecodedText second = await ReadAndHoldAsync("one two");
+        Assert.Equal("one two", first.Text.ToString());
+
+        await CompactAsync(document);
+        DecodedText third = await ReadAndHoldAsync("one two");
+        Assert.NotSame(second.Text, third.Text);
+
+        _ = await document.Map("pages").RemoveAsync("note", 1, Token);
+        await AppendAsync(document, "new");
+        _ = await ReadAndHoldAsync("new");
+        Assert.Equal("one two", third.Text.ToString());
+
+        // A collection may come between a read and the test's reference to its text.
+        async Task<DecodedText> ReadAndHoldAsync(string expected)
+        {
+            DecodedText? held = null;
+            for (int attempt = 0; attempt < 10 && held is null; attempt++)
+            {
+                Assert.Equal(expected, (await NoteOf(document).ReadAsync(default, Token)).Value);
+                held = document.RecentTexts.Take(path);
+            }
+
+            Assert.Null(document.RecentTexts.Take(path));
+            document.RecentTexts.Put(held!);
+            return held!;
+        }
     }
 
     [SimulatedFact]

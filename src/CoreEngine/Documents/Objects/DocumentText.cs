@@ -31,8 +31,10 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {
         using HeapBudget.Reservation memory = NewReservation();
-        Reading<TextFeed> feed = await FeedAsync(default, memory, read, cancellationToken).ConfigureAwait(false);
-        return With(feed, feed.IsGranted ? feed.Value!.Build(new EditorTable(), out _).ToString() : null);
+        DecodedText? earlier = Handle.Document.RecentTexts.Take(Handle.Path);
+        Reading<TextFeed> feed =
+            await FeedAsync(earlier?.Position ?? default, memory, read, cancellationToken).ConfigureAwait(false);
+        return With(feed, feed.IsGranted ? Decode(feed.Value!, earlier?.Text) : null);
     }
 
     /// <summary>Opens an editor with its own copy of the text. It holds no resources in the document.</summary>
@@ -117,5 +119,22 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         }
 
         return last;
+    }
+
+    /// <param name="text">What the feed continues, unless it is complete.</param>
+    private string Decode(TextFeed feed, TextSequence? text)
+    {
+        if (feed.IsComplete)
+        {
+            text = feed.Build(new EditorTable(), out _);
+        }
+        else
+        {
+            _ = feed.Merge(text!, static _ => true, null);
+        }
+
+        string content = text!.ToString();
+        Handle.Document.RecentTexts.Put(new(Handle.Path, text, feed.Position with { MissedAt = text.MissedAt }));
+        return content;
     }
 }

@@ -83,7 +83,11 @@ internal static class RowStream
             var kind = (Kind)header[0];
             long number = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(1));
             byte[] bytes = kind is Kind.Text or Kind.Blob ? new byte[number] : [];
-            await stream.ReadExactlyAsync(bytes, cancellationToken).ConfigureAwait(false);
+            if (bytes.Length > 0)
+            {
+                await stream.ReadExactlyAsync(bytes, cancellationToken).ConfigureAwait(false);
+            }
+
             switch (kind)
             {
                 case Kind.EndOfStream:

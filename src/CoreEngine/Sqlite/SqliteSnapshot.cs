@@ -5,6 +5,7 @@ using System.Data.Common;
 using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text.Unicode;
 using System.Threading;
@@ -93,7 +94,8 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
     {
         string settings = string.Join(';', SchemaRecord.ReadSettings(target).SkipLast(1));
         _ = target.Execute("PRAGMA foreign_keys = 0; PRAGMA ignore_check_constraints = 1; BEGIN IMMEDIATE");
-        DbCommand? command = null;
+        SafeHandle? handle = Sqlite3.HandleOf(target);
+        PreparedSql? statement = null;
         try
         {
             DropReplicated(target);
@@ -101,7 +103,14 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
             await foreach (object[] step in RowStream.ReadAsync(reader, cancellationToken).ConfigureAwait(false))
             {
                 hasSequences |= step[0] is ClearSequences;
-                Run(target, step, ref command);
+                if (step[0] is string sql)
+                {
+                    statement?.Dispose();
+                    statement = new PreparedSql(target, handle, sql, step.Length - 1);
+                }
+
+                _ = statement?.Run(step.AsSpan(1), null)
+                    ?? throw new InvalidDataException("The snapshot does not start with a statement.");
             }
 
             verify();
@@ -110,11 +119,7 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         }
         finally
         {
-            if (command is not null)
-            {
-                await command.DisposeAsync().ConfigureAwait(false);
-            }
-
+            statement?.Dispose();
             target.RollBack();
 
             // The reset makes virtual tables forget what they have cached.
@@ -127,23 +132,6 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         $"SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND {Replicated} ORDER BY rootpage",
         static row => $"DROP {row.GetString(0)} IF EXISTS main.{Quote(row.GetString(1))}")
         .ForEach(drop => target.Execute(drop));
-
-    private static void Run(DbConnection target, object[] step, ref DbCommand? command)
-    {
-        if (step[0] is string sql)
-        {
-            command?.Dispose();
-            command = target.Command(sql, step.AsSpan(1));
-        }
-
-        _ = command ?? throw new InvalidDataException("The snapshot does not start with a statement.");
-        for (int i = 1; i < step.Length; i++)
-        {
-            command.Parameters[i - 1].Value = step[i];
-        }
-
-        _ = command.ExecuteNonQuery();
-    }
 
     private IEnumerable<object[]> Dump()
     {

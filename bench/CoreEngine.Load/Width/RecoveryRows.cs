@@ -167,6 +167,9 @@ internal static class RecoveryRows
         internal async Task<Throughput> RestartAsync()
         {
             const int Last = 2;
+
+            // Peers back off from a replica whose connections last under a second, as in a crash loop.
+            await Task.Delay(TimeSpan.FromSeconds(1.1), stage.Stop);
             await _replicas[Last].DisposeAsync();
             await _trio.Engines[Last].DisposeAsync();
             return await Stage.Work("", rows, async () => _replicas[Last] =

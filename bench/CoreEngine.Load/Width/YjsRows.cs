@@ -20,7 +20,7 @@ internal static class YjsRows
     private static readonly (string Name, Func<Stage, Room, Task<Side[]>> Open)[] Verbs =
     [
         ("http/edit", EditsAsync), ("http/join", JoinsAsync), ("embedded/read", ReadsAsync),
-        ("embedded/apply", AppliesAsync),
+        ("embedded/read-edited", EditedReadsAsync), ("embedded/apply", AppliesAsync),
     ];
 
     internal static IEnumerable<WidthRow> All =>
@@ -83,6 +83,18 @@ internal static class YjsRows
         }
     }
 
+    /// <summary>The room also has insertions and deletions that are too few to be compacted.</summary>
+    private static async Task<Side[]> EditedReadsAsync(Stage stage, Room room)
+    {
+        for (int i = 0; i < 100; i++)
+        {
+            await room.Engine.ApplyYjsUpdateAsync(room.Name, room.Type(1));
+            await room.Engine.ApplyYjsUpdateAsync(room.Name, room.Erase());
+        }
+
+        return await ReadsAsync(stage, room);
+    }
+
     private static async Task<Side[]> ReadsAsync(Stage stage, Room room)
     {
         DocumentFields stored =
@@ -118,6 +130,15 @@ internal static class YjsRows
             }
 
             update.Write((byte)0);
+            return bytes.ToArray();
+        }
+
+        /// <summary>An update that deletes a random character.</summary>
+        internal byte[] Erase()
+        {
+            using var bytes = new MemoryStream();
+            using var update = new BinaryWriter(bytes);
+            Array.ForEach([0, 1, Author, 1, _random.Next(_clock), 1], update.Write7BitEncodedInt);
             return bytes.ToArray();
         }
     }

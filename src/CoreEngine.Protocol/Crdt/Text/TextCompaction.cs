@@ -64,10 +64,9 @@ internal static class TextCompaction
         }
 
         // A tombstone stays for one snapshot, because an editor may not have pulled the deletion yet.
-        TextSequence text = feed.LoadSnapshot(editors, out _);
+        TextSequence text = collects ? feed.LoadSnapshot(editors, out _) : earlier;
         ulong time = ulong.Max(key is null ? 0 : TextKey.TimeOf(key), feed.Merge(text, IsClosedBatch, null));
-        bool isIncomplete = feed.Entries.Exists(
-            entry => entry.IsBatch && !entry.IsClosed && TextKey.TimeOf(entry.Key) < text.MissedAt);
+        bool isIncomplete = HasOpenBatchBefore(feed, text.MissedAt);
         text = collects ? TextCollection.Collect(text, earlier.Tree) : text;
         byte[] snapshot = TextSnapshot.Write(text);
 
@@ -80,6 +79,9 @@ internal static class TextCompaction
     }
 
     private static bool IsClosedBatch(TextEntry entry) => entry.IsBatch && entry.IsClosed;
+
+    private static bool HasOpenBatchBefore(TextFeed feed, ulong time) =>
+        feed.Entries.Exists(entry => entry.IsBatch && !entry.IsClosed && TextKey.TimeOf(entry.Key) < time);
 
     private static int CountTombstones(RunTree tree)
     {

@@ -71,6 +71,11 @@ internal interface IProtocolCore
     /// <summary>Lowers the limit on entry bytes in flight per follower, because other groups share the links.</summary>
     void ReportCredit(int inflightBytes);
 
+    /// <summary>Sends a commit notice that a Raft leader is holding back with the next tick.</summary>
+    void HastenCommitNotice()
+    {
+    }
+
     /// <summary>Reports that the state machine has applied all entries up to <paramref name="index"/>.</summary>
     void Applied(ulong index, Outputs outputs);
 

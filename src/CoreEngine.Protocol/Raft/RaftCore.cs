@@ -228,6 +228,9 @@ internal sealed class RaftCore : IRaftCore
     public void ReportCredit(int inflightBytes) => _state.InflightCreditBytes = inflightBytes;
 
     /// <inheritdoc/>
+    public void HastenCommitNotice() => _state.NoticeDeadlineNs = _state.NowNs;
+
+    /// <inheritdoc/>
     public void Applied(ulong index, Outputs outputs) => _state.Frontiers.Apply(new ApplyResult(index));
 
     /// <inheritdoc/>

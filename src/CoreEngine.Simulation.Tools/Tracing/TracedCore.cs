@@ -138,6 +138,8 @@ internal sealed class TracedCore : IRaftCore
 
     public void ReportCredit(int inflightBytes) => _core.ReportCredit(inflightBytes);
 
+    public void HastenCommitNotice() => _core.HastenCommitNotice();
+
     /// <inheritdoc/>
     public void AppendRefused(uint peer, ulong first) => _core.AppendRefused(peer, first);
 

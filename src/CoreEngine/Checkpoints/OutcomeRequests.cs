@@ -192,6 +192,8 @@ internal sealed class OutcomeRequests(
             request.Tally.Add(own, signer.Sign(index, command));
         }
 
+        // The others sign only what they have applied.
+        group.Core.HastenCommitNotice();
         _collecting.Add(request);
         group.Shard.TurnAgain = true;
         return true;

@@ -55,6 +55,23 @@ public sealed class ProofCostTests
     }
 
     [SimulatedFact]
+    public async Task A_proof_at_the_leader_does_not_wait_for_the_delay_of_a_commit_notice()
+    {
+        await using var cluster = new SignedCluster();
+        cluster.ChangeGroup = (id, _) => GroupOptions.Raft(cluster.Keys(id));
+        await cluster.StartAsync(1, 2, 3, 4);
+        uint leader = await cluster[1].WaitForLeaderAsync(cluster.Timeout);
+        _ = await ProveAsync(cluster, leader, 1);
+        await Ambient.Delay(TimeSpan.FromMilliseconds(20), cluster.Timeout);
+        Receipt receipt = await cluster.CommitAsync(cluster[leader], 2);
+
+        long start = Ambient.Time.GetTimestamp();
+        Assert.True((await cluster[leader].GetProofAsync(receipt.Coordinate)).IsGranted);
+
+        Assert.InRange(Ambient.Time.GetElapsedTime(start).TotalMicroseconds, 0, 900);
+    }
+
+    [SimulatedFact]
     public async Task Raft_members_sign_more_than_one_outcome_in_a_millisecond()
     {
         await using var cluster = new SignedCluster();

@@ -70,6 +70,39 @@ public sealed class SyncScenarioTests
         Assert.Equal(writer.State.Store.Digest, replica.State.Store.Digest);
     }
 
+    /// <summary>The writer's caller waits for this acknowledgement, and would otherwise get it with a probe.</summary>
+    [Theory]
+    [InlineData(7)]
+    [InlineData(9)]
+    public void EarlyInterval_IsAcknowledgedOnceAnotherSourceHasFilledTheGap(ulong relayed)
+    {
+        var writer = new CrdtReplica(1);
+        for (int i = 0; i < 8; i++)
+        {
+            _ = writer.Do(ObjectKind.Set, "s", OperationCode.Add, $"e{i}");
+        }
+
+        var port = new RecordingPort();
+        var replica = new CrdtReplica(2);
+        _ = replica.State.Apply(Delta(writer, 1, 5));
+        var sync = new AntiEntropy(2, replica.State, port, new SyncOptions());
+        sync.Add(1);
+        sync.Add(3);
+        sync.LinkChanged(1, isUp: true);
+        sync.Tick(Ms, Ms);
+        sync.Receive(1, SyncMessage.Interval, Delta(writer, 8, 9), Ms, Ms);
+        sync.Tick(Ms, Ms);
+
+        sync.Receive(3, SyncMessage.Interval, Delta(writer, 6, relayed), Ms, Ms);
+        port.Apply(replica.State);
+        sync.StateMoved();
+        port.Sent.Clear();
+        sync.Tick(Ms, Ms);
+
+        Assert.Equal(SyncMessage.Acknowledge, Assert.Single(port.Sent).Type);
+        Assert.Equal(9UL, sync.Peers[0].Acknowledged[1]);
+    }
+
     [Fact]
     public void Crdt_S40_RepeatedReversedAndOverlappingIntervals_GiveTheSameState()
     {

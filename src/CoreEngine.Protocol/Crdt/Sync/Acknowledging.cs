@@ -37,7 +37,8 @@ internal static class Acknowledging
             peer.Acknowledged.Join(newer);
         }
 
-        peer.OwesAcknowledgement = !applied.Includes(sync.Proposed);
+        // An interval that waits for its dependencies is not proposed yet, and they may come from anywhere.
+        peer.OwesAcknowledgement = !applied.Includes(sync.Proposed) || !applied.Includes(peer.Known);
     }
 
     internal static void OnAcknowledge(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)

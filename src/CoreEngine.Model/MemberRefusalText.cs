@@ -33,7 +33,7 @@ internal static class MemberRefusalText
         RefusalCode.LearnerLags => new(
             "a learner that has caught up", "when the group could commit again",
             "progress",
-            "replica {0} lacks {1} entries; add it as a learner, and promote it when it has caught up"),
+            "replica {0} lacks up to {1} entries; add it as a learner, and promote it when it has caught up"),
         RefusalCode.NobodyCouldLead => new(
             "a voter that holds data", "who would lead",
             "progress",

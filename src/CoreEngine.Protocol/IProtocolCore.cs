@@ -127,7 +127,7 @@ internal readonly record struct CoreStatus(
 /// <param name="DiskWaitsSinceNs">When the disk last made progress; 0 if no write is pending.</param>
 /// <param name="Elections">The number of this replica's campaigns.</param>
 /// <param name="ReadRounds">Leader: the read rounds started in this term.</param>
-/// <param name="LagMax">Leader: the number of entries that the slowest voter lacks.</param>
+/// <param name="LagMax">Leader: the number of entries that the slowest voter is known to lack.</param>
 /// <param name="ClosedStamp">The timestamp of the last entry known to be committed, or 0.</param>
 /// <param name="IsLeased">Whether this replica holds a lease.</param>
 /// <param name="IsQuiescent">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>

@@ -15,8 +15,8 @@ public sealed record PeerStatus
     /// Raft followers do not talk to each other.</summary>
     public TimeSpan? SinceLastContact { get; init; }
 
-    /// <summary>The last log index that it holds, or null if unknown. In Raft only the leader knows it. In HotStuff it
-    /// is the member's own unverified report.</summary>
+    /// <summary>The last log index that it holds, or null if unknown. In Raft only the leader knows it, once the member
+    /// has accepted its entries. In HotStuff it is the member's own unverified report.</summary>
     public ulong? MatchIndex { get; init; }
 
     /// <summary>The entries in this replica's log after <see cref="MatchIndex"/>, or null if that is unknown.</summary>

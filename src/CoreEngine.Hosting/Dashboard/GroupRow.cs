@@ -53,7 +53,7 @@ internal sealed class GroupRow
 
     public int Pending => _status.PendingProposals;
 
-    /// <summary>Entries that the slowest voter lacks. Only a Raft leader knows.</summary>
+    /// <summary>Entries that the slowest voter is known to lack. Only a Raft leader knows.</summary>
     public ulong? Lag => Role == "Leader" && Protocol == "Raft" ? Group.Runtime.View.ReplicationLag : null;
 
     public GroupHealth Health => _progress.Failing switch

@@ -46,6 +46,9 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>matchIndex: the follower has fsynced up to here. Within a term, only reported loss lowers it.</summary>
     internal ulong Match { get; private set; }
 
+    /// <summary>False while <see cref="Match"/> is 0 only because no append has been accepted in this term.</summary>
+    internal bool IsMatchKnown => Match > 0 || Next == 1 || State is ProgressState.Replicate or ProgressState.Loading;
+
     /// <summary>nextIndex: the next entry to send. Always greater than <see cref="Match"/>.</summary>
     internal ulong Next { get; private set; }
 

@@ -46,8 +46,9 @@ internal static class ProgressFacts
         }
 
         Progress peer = state.Peers[index];
+        ulong? match = peer.IsMatchKnown ? peer.Match : null;
         return state.Role == Role.Leader
-            ? new PeerProgress(peer.LastMessageNs, peer.Match, peer.State == ProgressState.Snapshot)
+            ? new PeerProgress(peer.LastMessageNs, match, peer.State == ProgressState.Snapshot)
             : new PeerProgress(peer.LastMessageNs, null, false);
     }
 
@@ -88,8 +89,10 @@ internal static class ProgressFacts
         ulong lag = 0;
         for (int i = 0; state.Role == Role.Leader && i < state.Quorum.Count; i++)
         {
+            // A voter that has not answered this leader lacks at least the entries from the probe on.
+            Progress peer = state.Peers[i];
             bool counts = i != state.Self && state.Quorum.IsVoter(i);
-            lag = counts ? ulong.Max(lag, state.LastIndex - state.Peers[i].Match) : lag;
+            lag = counts ? ulong.Max(lag, state.LastIndex - (peer.IsMatchKnown ? peer.Match : peer.Next - 1)) : lag;
         }
 
         return lag;

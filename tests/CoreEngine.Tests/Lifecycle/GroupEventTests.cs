@@ -32,7 +32,7 @@ public class GroupEventTests
         IReadOnlyList<PeerStatus> peers = await groups[next].GetPeersAsync().Soon();
         Assert.Equal(groups.Keys.Where(id => id != next), peers.Select(static peer => peer.Replica));
         Assert.All(peers, peer => Assert.Equal(peer.Replica != old, peer.IsConnected));
-        Assert.True(peers.Single(peer => peer.Replica == old).Lag > 0 || second.Lost.IsCancellationRequested);
+        Assert.Null(peers.Single(peer => peer.Replica == old).Lag);
         Assert.All(await groups[old].GetPeersAsync().Soon(), static peer => Assert.Null(peer.MatchIndex));
 
         cluster.Heal();

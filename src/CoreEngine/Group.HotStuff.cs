@@ -28,8 +28,8 @@ public sealed partial class Group
     internal Read ReadinessRead =>
         _runtime.Driver is HotStuffDriver { Readiness.QuorumIndex: { } index }
         && StallExplainer.Explain(_runtime.Context, _runtime.Context.Shard.FreshNow()).Failing is ProgressCondition.None
-            ? Read.AtLeastIndex(index)
-            : Read.Linearizable;
+            ? Read.AtLeastIndex(index) with { IsProbe = true }
+            : Read.Probe;
 
     /// <summary>Approves new members, keys or addresses for a HotStuff group. The change takes effect once more members
     /// than <see cref="HotStuffStatus.ToleratedFaults"/> have approved the same list. It is refused unless a quorum of

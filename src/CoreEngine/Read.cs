@@ -97,6 +97,12 @@ public readonly record struct Read
 
     internal bool HasKey { get; init; }
 
+    /// <summary>The engine reads for itself, as to check for a quorum, so metrics and traces leave it out.</summary>
+    internal bool IsProbe { get; init; }
+
+    /// <summary>A linearizable read with <see cref="IsProbe"/>.</summary>
+    internal static Read Probe => new() { IsProbe = true };
+
     /// <summary>A state that was current at most <paramref name="bound"/> ago, at any replica.</summary>
     /// <remarks>While such reads arrive, the replica contacts the leader once per heartbeat. It measures the age on its
     /// own monotonic clock, and refuses the read if the state is too old.</remarks>

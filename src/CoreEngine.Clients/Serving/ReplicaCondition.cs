@@ -16,7 +16,7 @@ internal sealed class ReplicaCondition(Engine engine, IReadOnlyDictionary<string
     private const int RenewMs = 1000;
     private const string Stopping = "it is stopping";
 
-    private static readonly Read Probe = Read.Linearizable.Within(TimeSpan.FromSeconds(1));
+    private static readonly Read Probe = Read.Probe.Within(TimeSpan.FromSeconds(1));
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, ServiceState> _templates =

@@ -26,16 +26,22 @@ internal sealed record RecipeRow(
             string.Concat(it.Key.EnumerateRunes().Take(KeyCharsMax)), it.KeyEffects, it.KeyBytes, it.Age.TotalSeconds,
             it.ParkedReason))];
         LockRow[]? locks = services.GetKeyedService<LockProvider>(group.Name) is { } provider
-            ? await ReadAsync(provider, timeout).ConfigureAwait(false)
+            ? await ReadAsync(group, provider, timeout).ConfigureAwait(false)
             : [];
         (int consumers, long lag) = GroupFeed.Of(group.Runtime)?.Measure() ?? default;
         return new(group.Name, status, status?.OldestEffectAge.TotalSeconds, keys, locks, consumers, lag);
     }
 
-    private static async Task<LockRow[]?> ReadAsync(LockProvider provider, CancellationToken timeout)
+    private static async Task<LockRow[]?> ReadAsync(Group group, LockProvider provider, CancellationToken timeout)
     {
         try
         {
+            // Without a quorum, the listing would count as a failed call of the application.
+            if (!(await group.ReadAsync(Read.Probe, timeout).ConfigureAwait(false)).IsGranted)
+            {
+                return null;
+            }
+
             IReadOnlyList<LockRequest> all = await provider.ListAsync(timeout).ConfigureAwait(false);
             return [Sum(null, all), .. all.GroupBy(static it => it.Name, Sum)
                 .OrderByDescending(static row => row.Waiters).Take(ItemsMax)];

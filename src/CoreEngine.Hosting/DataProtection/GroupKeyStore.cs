@@ -13,8 +13,8 @@ internal sealed class GroupKeyStore(IGroup<KeyRingMachine> group) : IKeyStore
 {
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
-    private static readonly Read Latest = Read.Linearizable.Within(TimeSpan.FromSeconds(1));
-    private static readonly Read Replayed = Read.Local.Within(RetryDelay);
+    private static readonly Read Latest = Read.Probe.Within(TimeSpan.FromSeconds(1));
+    private static readonly Read Replayed = Read.Local.Within(RetryDelay) with { IsProbe = true };
 
     private readonly Lock _gate = new();
     private volatile Outage? _outage;

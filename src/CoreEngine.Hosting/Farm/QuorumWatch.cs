@@ -50,7 +50,7 @@ internal sealed class QuorumWatch(Engine engine, Group group, ServiceMonitor mon
         while (IsDown && !group.Stopped.IsCompleted)
         {
             await Ambient.Delay(ProbePause).ConfigureAwait(false);
-            if ((await group.ReadAsync(Read.Linearizable).ConfigureAwait(false)).IsGranted)
+            if ((await group.ReadAsync(Read.Probe).ConfigureAwait(false)).IsGranted)
             {
                 monitor.EndOutage();
                 return;

@@ -281,10 +281,18 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private static async ValueTask<GroupReply> QueryAsync(
-        Group group, GroupCall call, CancellationToken cancellationToken)
+        HostedGroup open, GroupCall call, CancellationToken cancellationToken)
     {
-        // A frozen slice only loses garbage, so every replica that has applied the freeze can export it.
-        Read level = call.Request.Span is [_, (byte)DataOperation.Export, ..] ? Read.Local : Read.Linearizable;
+        Group group = open.Group;
+        Read level = open.Machine is MapMachine ? Read.Probe : call.Request.Span switch
+        {
+            // A frozen slice only loses garbage, so every replica that has applied the freeze can export it.
+            [_, (byte)DataOperation.Export, ..] => Read.Local,
+
+            // The store polls for these by itself, as it does for its map.
+            [_, (byte)DataOperation.Storage, _, (byte)StoreOperation.FindAbandoned, ..] => Read.Probe,
+            _ => Read.Linearizable,
+        };
         QueryResult<(GroupOutcome, ReadOnlyMemory<byte>)> read = await group.QueryAsync(
             static (IStoreMachine machine, GroupCall query) =>
             {
@@ -406,7 +414,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
                 when _groups.TryGetValue(call.Group, out var open) && open.HasCaughtUp:
                 return call.Kind == CallKind.Propose
                     ? AdmitAsync(open, call, cancellationToken)
-                    : QueryAsync(open.Group, call, cancellationToken);
+                    : QueryAsync(open, call, cancellationToken);
             default:
                 return new(new GroupReply(GroupOutcome.Refused));
         }

@@ -30,7 +30,7 @@ internal sealed class HostedGroup(Group group, IStoreMachine machine)
     {
         while (!_hasCaughtUp)
         {
-            ReadResult read = await group.ReadAsync(Read.Linearizable).ConfigureAwait(false);
+            ReadResult read = await group.ReadAsync(Read.Probe).ConfigureAwait(false);
             if (read.IsGranted)
             {
                 _hasCaughtUp = true;

@@ -169,7 +169,7 @@ internal sealed class DocumentOpening(
         }
 
         // Other replicas must not see a state that is still being recovered.
-        while (!(await log.ReadAsync(Read.Linearizable).ConfigureAwait(false)).IsGranted)
+        while (!(await log.ReadAsync(Read.Probe).ConfigureAwait(false)).IsGranted)
         {
             if (log.Fault is { } fault)
             {

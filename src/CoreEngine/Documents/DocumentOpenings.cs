@@ -169,7 +169,7 @@ internal sealed class DocumentOpenings
         try
         {
             ControlGroup control = await ControlAsync(timeout).ConfigureAwait(false);
-            while (!(await control.Group.ReadAsync(Read.Linearizable, timeout).ConfigureAwait(false)).IsGranted)
+            while (!(await control.Group.ReadAsync(Read.Probe, timeout).ConfigureAwait(false)).IsGranted)
             {
                 await Ambient.Delay(_host.Options.Heartbeat, timeout).ConfigureAwait(false);
             }

@@ -46,7 +46,7 @@ internal sealed class QuorumWatch(GroupRuntime runtime) : IGroupStage
 
         Deadline = long.MaxValue;
         long leftNs = long.Clamp(_limitNs - Now, RetryNs, TimeSpan.TicksPerHour * TimeSpan.NanosecondsPerTick);
-        _ = ReadAsync(Read.Linearizable.Within(new TimeSpan(leftNs / TimeSpan.NanosecondsPerTick)));
+        _ = ReadAsync(Read.Probe.Within(new TimeSpan(leftNs / TimeSpan.NanosecondsPerTick)));
         return true;
     }
 

@@ -120,8 +120,11 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         return version;
     }
 
-    public void Observe(CallMonitor? monitor, string group) =>
-        (_monitor, _group, _start) = (monitor, group, monitor?.BeginRead() ?? default);
+    public void Observe(CallMonitor? monitor, string group)
+    {
+        _monitor = Level.IsProbe ? null : monitor;
+        (_group, _start) = (group, _monitor?.BeginRead() ?? default);
+    }
 
     public void Run(IStateMachine machine, in ReadResult point)
     {

@@ -34,7 +34,7 @@ internal static class Retirement
         while (control is { HasLeft: false, Fault: null } && !host.Standing.IsExcluded)
         {
             // A leader's heartbeats also reach a replaced directory.
-            Read read = Read.Linearizable.Within(host.Options.ElectionMax);
+            Read read = Read.Probe.Within(host.Options.ElectionMax);
             if (control.Status.Leader != 0 && (await control.ReadAsync(read).ConfigureAwait(false)).IsGranted)
             {
                 return;

@@ -22,9 +22,14 @@ internal sealed record DashboardStatus(
     EngineSummary Engine, GroupPage Groups, GroupRow? Selected, MemberRow[] Members, ChartPoint[] History)
 {
     private const int PageSize = 12;
+    private const int CausesMax = 24;
+    private const int NamesPerCauseMax = 3;
     private const int RangesPerGroupMax = 4;
 
     private static readonly TimeSpan ShardTimeout = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>How many groups each replica leads. Replica 0 stands for no leader.</summary>
+    public LeaderRow[] Leaders { get; init; } = [];
 
     /// <summary>The data groups of sharded stores on this page of groups.</summary>
     public RangeRow[] Ranges { get; init; } = [];
@@ -43,7 +48,12 @@ internal sealed record DashboardStatus(
         RecipeRow[] recipes = await Task.WhenAll(
             status.Groups.Rows.Select(row => RecipeRow.ReadAsync(row.Group, services, timeout.Token)))
             .ConfigureAwait(false);
-        status = status with { Ranges = [.. RangesOf(stores, status.Groups)], Recipes = recipes };
+        status = status with
+        {
+            Engine = status.Engine with { Problems = Summarize(health) },
+            Ranges = [.. RangesOf(stores, status.Groups)],
+            Recipes = recipes,
+        };
         await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
     }
 
@@ -59,7 +69,6 @@ internal sealed record DashboardStatus(
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
         Standing standing = engine.Host.Standing.Current;
-        string[] causes = Shorten(health.Causes, pageSize);
         var summary = new EngineSummary(
             engine.Replica,
             engine.Cluster.ToString(),
@@ -80,19 +89,36 @@ internal sealed record DashboardStatus(
             standing.Name,
             standing.Reason,
             health.IsReady,
-            causes);
+            health.Causes);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
         MemberRow[] members = selected is { IsDocument: false }
             ? await MembersAsync(selected.Group).ConfigureAwait(false)
             : [];
-        return new DashboardStatus(summary, page, selected, members, history);
+        return new DashboardStatus(summary, page, selected, members, history)
+        {
+            Leaders = [.. all.Where(static row => !row.IsDocument).CountBy(static row => row.Leader)
+                .OrderBy(static it => it.Key).Select(static it => new LeaderRow(it.Key, it.Value))],
+        };
     }
 
-    /// <summary>Keeps both ends, because the replica's own causes come before and after those of its groups.</summary>
-    private static string[] Shorten(string[] causes, int size) => causes.Length / 2 <= size ? causes
-        : [.. causes[..size], $"{causes.Length - (2 * size)} more, which 'admin status' lists", .. causes[^size..]];
+    /// <summary>Gives a cause that several groups share only once, and limits the number of causes.</summary>
+    private static string[] Summarize(ReplicaHealth health)
+    {
+        string[] causes =
+        [
+            .. health.Findings.Where(static it => it.Cause is not null).DistinctBy(static it => it.Cause).GroupBy(
+                static it => (IsOwn: it.History is null, Text: it.Cause![(it.History?.Length ?? 0)..]),
+                static it => it.History,
+                static (cause, names) => NamesOf([.. names]) + cause.Text),
+        ];
+        return causes.Length <= CausesMax ? causes
+            : [.. causes[..CausesMax], $"{causes.Length - CausesMax} more, which 'admin status' lists"];
+
+        static string NamesOf(string?[] names) => names.Length <= NamesPerCauseMax ? string.Join(", ", names)
+            : $"{names.Length} groups ({string.Join(", ", names[..NamesPerCauseMax])}, …)";
+    }
 
     private static GroupPage PageOf(GroupRow[] all, string filter, int page, int size)
     {
@@ -146,6 +172,8 @@ internal sealed record EngineSummary(
 internal sealed record PeerRow(
     uint Replica, bool IsReachable, DateTimeOffset Since, double? RoundTripMs, long? DeliveryRate, long? ReceiveRate,
     string? Zone);
+
+internal sealed record LeaderRow(uint Replica, int Groups);
 
 internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
 

@@ -10,8 +10,14 @@ const exact = value => value?.toLocaleString("en") ?? "–";
 const short = value => value?.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 }) ?? "–";
 const duration = s => s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
 const digits = (value, unit) => `${value.toLocaleString("en", { maximumSignificantDigits: 3 })} ${unit}`;
-const delay = ms => ms === null ? "–" : ms < 1000 ? digits(ms, "ms") : digits(ms / 1000, "s");
-const speed = bytes => bytes === null ? "–" : bytes < 1e6 ? digits(bytes / 1e3, "kB/s") : digits(bytes / 1e6, "MB/s");
+const delay = ms => ms === null || ms === undefined ? "–" : ms < 1000 ? digits(ms, "ms") : digits(ms / 1000, "s");
+const size = bytes => bytes < 1e3 ? digits(bytes, "B") : bytes < 1e6 ? digits(bytes / 1e3, "kB")
+    : bytes < 1e9 ? digits(bytes / 1e6, "MB") : digits(bytes / 1e9, "GB");
+const speed = bytes => bytes === null ? "–" : `${size(bytes)}/s`;
+
+// All times are in UTC, in the form that the server's own texts have.
+const dateAndTime = value => `${new Date(value).toISOString().slice(0, 19).replace("T", " ")}Z`;
+const timeOfDay = value => dateAndTime(value).slice(11);
 
 let page = 0;
 let points = [];
@@ -41,6 +47,29 @@ function located({ replica, zone }) {
     return zone ? `${replica} in ${zone}` : replica;
 }
 
+function showFindings({ ready, fault, problems }) {
+    const isServing = ready && !fault;
+    $("findings").className = `notice wide ${!isServing ? "bad" : problems.length ? "warn" : "good"}`;
+    set($("verdict"), !isServing ? "This replica is not ready:"
+        : problems.length ? "This replica is ready, but needs attention:"
+        : "This replica is ready, and has no problems.");
+    const list = $("causes");
+    while (list.children.length > problems.length) list.lastChild.remove();
+    while (list.children.length < problems.length) list.append(document.createElement("li"));
+    problems.forEach((text, i) => set(list.children[i], text));
+}
+
+function showLeaders({ engine, leaders }) {
+    const ids = leaders.map(it => it.replica).filter(id => id !== 0);
+    const leaderless = leaders.find(it => it.replica === 0)?.groups;
+    const text = ids.length > 1 ? `Replicas ${ids.join(", ")}`
+        : ids.length ? `Replica ${ids[0]}${ids[0] === engine.replica ? " (here)" : ""}`
+        : leaderless ? "None" : "–";
+    set($("leader"), text, !leaderless ? "" : ids.length ? "warn" : "bad");
+    set($("leader-note"), leaderless && ids.length ? `None for ${exact(leaderless)} of the groups`
+        : ids.length > 1 ? `${exact(engine.leading)} led here` : "");
+}
+
 function showEngine(engine) {
     const down = engine.peers.filter(peer => !peer.isReachable).length;
     const problems = engine.problems.length;
@@ -49,11 +78,7 @@ function showEngine(engine) {
     set($("zone-loss"), engine.zoneLoss ? `The cluster ${engine.zoneLoss}.` : "");
     $("zone-loss").hidden = !engine.zoneLoss;
     set($("cluster"), `Cluster ${engine.clusterName ? `${engine.clusterName} · ` : ""}${engine.cluster}`);
-    const verdict = `${engine.ready ? "Ready" : "Not ready"}, with the standing "${engine.standing}":`;
-    set($("findings"), problems ? [verdict, ...engine.problems].join("\n• ") : "",
-        `notice wide ${engine.ready && !engine.fault ? "warn" : "bad"}`);
     set($("total-groups"), exact(engine.groups));
-    set($("total-leading"), exact(engine.leading));
     set($("total-stalled"), exact(engine.stalled), engine.stalled ? "warn" : "");
     set($("total-stopped"), exact(engine.stopped), engine.stopped ? "bad" : "");
     const spare = engine.faultTolerance;
@@ -63,7 +88,7 @@ function showEngine(engine) {
     fillTable($("peers"), Array(5).fill("span"), engine.peers, (peer, [id, state, roundTrip, delivery, received]) => {
         const [word, tone] = peer.isReachable ? ["Reachable", "good"] : ["Unreachable", "bad"];
         set(id, located(peer));
-        set(state, `${word} since ${new Date(peer.since).toLocaleString()}`, tone);
+        set(state, `${word} since ${dateAndTime(peer.since)}`, tone);
         set(roundTrip, delay(peer.roundTripMs));
         set(delivery, speed(peer.deliveryRate));
         set(received, speed(peer.receiveRate));
@@ -100,7 +125,7 @@ function showRanges({ ranges }) {
         // The counters start again when the replica restarts.
         const rates = ["reads", "writes", "conflicts", "lockWaits"].map(name =>
             range[name] >= before?.[name] ? (range[name] - before[name]) / (time - earlier.time) : null);
-        [range.store, range.range || "None", short(range.bytes), exact(range.keys), ...rates.map(short)]
+        [range.store, range.range || "None", size(range.bytes), exact(range.keys), ...rates.map(short)]
             .forEach((text, i) => set(cells[i], text));
         cells[1].href = `#${range.group}`;
     });
@@ -117,9 +142,9 @@ function showRows(id, rows) {
 function showRecipes({ recipes }) {
     const age = seconds => duration(Math.floor(seconds));
     showRows("outboxes", recipes.filter(it => it.outbox).flatMap(({ name, outbox, keys, age: oldest }) => [
-        ["total", name, exact(outbox.parkedEffects), exact(outbox.pendingEffects), short(outbox.pendingBytes),
+        ["total", name, exact(outbox.parkedEffects), exact(outbox.pendingEffects), size(outbox.pendingBytes),
             outbox.pendingEffects ? age(oldest) : "–", `${Math.min(100, Math.floor(100 * outbox.usage))}%`],
-        ...keys.map(it => ["item", it.key, it.parked ?? "", exact(it.effects), short(it.bytes), age(it.age), ""]),
+        ...keys.map(it => ["item", it.key, it.parked ?? "", exact(it.effects), size(it.bytes), age(it.age), ""]),
     ]));
     showRows("locks", recipes.flatMap(({ name, locks }) => locks?.map(it => [
         it.name === null ? "total" : "item", it.name ?? name, it.replicas.map(id => id || "?").join(", "),
@@ -140,7 +165,8 @@ function showDetail({ engine, selected: group, members }) {
     $("detail").hidden = !group;
     if (!group) return;
     const tone = TONES[group.health];
-    const facts = group.isDocument ? ["local log"] : [`${group.role} in term ${group.term}`, group.durability];
+    const facts = group.isDocument ? ["local log"]
+        : [`${group.role} in term ${group.term}`, `durability ${group.durability}`];
     set($("name"), group.name);
     set($("health"), group.health, `badge ${tone}`);
     set($("facts"), [group.protocol, `ID ${group.id}`, ...facts, `${exact(group.pending)} pending`].join(" · "));
@@ -156,11 +182,12 @@ function showDetail({ engine, selected: group, members }) {
         set(address, member.address ?? "–");
         const isHere = member.replica === engine.replica;
         set(connection, ...(isHere ? ["This replica", "badge"] : connectionOf(member.peer, engine)));
-        set(lag, exact(member.peer?.lag));
+        // A leader knows a member's log only once that member has answered it.
+        set(lag, !isHere && group.role === "Leader" && member.peer?.lag === null ? "Unknown" : exact(member.peer?.lag));
     });
 }
 
-function drawChart(svg, series, emptyText) {
+function drawChart(svg, series, format, emptyText) {
     const add = (tag, attributes, text = "") => {
         const element = svg.appendChild(document.createElementNS(svg.namespaceURI, tag));
         for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
@@ -172,30 +199,31 @@ function drawChart(svg, series, emptyText) {
     const values = shown.flatMap(point => series.map(name => point[name])).filter(value => value !== null);
     const highest = Math.max(0, ...values) || 2;
     const top = [1, 2, 4, 6, 10].map(step => step * 10 ** Math.floor(Math.log10(highest))).find(v => v >= highest);
-    const [left, right, bottom] = [40, svg.clientWidth - 2, svg.clientHeight - 20];
+    const [left, right, bottom] = [52, svg.clientWidth - 2, svg.clientHeight - 20];
     const x = time => right - (now - time) / span * (right - left);
     const y = value => bottom - value / top * (bottom - 8);
 
     svg.replaceChildren();
     for (const value of [0, top / 2, top]) {
         add("line", { x1: left, x2: right, y1: y(value), y2: y(value) });
-        add("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, short(value));
+        add("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, format(value));
     }
-    add("text", { x: left, y: bottom + 16 }, new Date(updatedAt - span * 1000).toLocaleTimeString());
-    add("text", { x: right, y: bottom + 16, "text-anchor": "end" }, updatedAt?.toLocaleTimeString());
+    add("text", { x: left, y: bottom + 16 }, timeOfDay(updatedAt - span * 1000));
+    add("text", { x: right, y: bottom + 16, "text-anchor": "end" }, timeOfDay(updatedAt));
     if (!values.length) add("text", { x: (left + right) / 2, y: y(top * 0.7), "text-anchor": "middle" }, emptyText);
     for (const name of series) {
         // A second without a value leaves a gap, and an isolated value becomes a dot.
         const steps = shown.map((point, i) => point[name] === null ? ""
             : `${i > 0 && shown[i - 1][name] !== null ? "L" : "M"}${x(point.time)} ${y(point[name])}h0.1`);
         add("path", { class: name, d: steps.join("") });
-        set($(name), short(points.at(-1)?.[name]));
+        set($(name), format(points.at(-1)?.[name]));
     }
 }
 
 function drawCharts() {
-    drawChart($("rate"), ["applied", "failed"], "No data yet");
-    drawChart($("latency"), ["p50", "p99"], "No proposals at this replica");
+    if (!updatedAt) return;
+    drawChart($("rate"), ["applied", "failed"], short, "No data yet");
+    drawChart($("latency"), ["p50", "p99"], delay, "No proposals at this replica");
 }
 
 async function load() {
@@ -224,14 +252,16 @@ async function refresh() {
     if (!status) {
         document.title = "Offline · CoreEngine";
         set($("connection"), "Offline", "badge bad");
-        set($("offline"), error + (updatedAt ? ` The data below is from ${updatedAt.toLocaleString()}.` : ""));
+        set($("offline"), error + (updatedAt ? ` The data below is from ${dateAndTime(updatedAt)}.` : ""));
         return;
     }
     updatedAt = new Date();
     points = status.history;
     main.hidden = false;
-    set($("connection"), "Live", "badge good");
+    set($("connection"), "Live", "badge");
     set($("offline"), "");
+    showFindings(status.engine);
+    showLeaders(status);
     showEngine(status.engine);
     showGroups(status);
     showDetail(status);

@@ -80,7 +80,7 @@ internal sealed class FindingList(
     }
 
     private Finding[] ListFaults() =>
-        Array.ConvertAll(histories.ToArray(), static it => Finding.Local(Describe(it, it.Fault?.Reason)));
+        Array.ConvertAll(histories.ToArray(), static it => Describe(it, Finding.Local(it.Fault?.Reason), []));
 
     private async Task<Finding[]> ProbeHistoriesAsync(CancellationToken cancellationToken)
     {
@@ -96,11 +96,11 @@ internal sealed class FindingList(
         bool servesAny = all.Where((it, i) => it.Declaration is not null && findings[i].Serves).Any();
         for (int i = 0; i < findings.Length; i++)
         {
-            findings[i] = findings[i] with { Cause = Describe(all[i], [findings[i].Cause, .. all[i].ServiceProblems]) };
+            findings[i] = Describe(all[i], findings[i], all[i].ServiceProblems);
             if (servesAny && asking is not null && findings[i] is { Serves: false, NeedsPeers: true }
                 && all[i].Declaration is { } name && (await asking.ConfigureAwait(false))(name) is { } excuse)
             {
-                findings[i] = new(true, $"{findings[i].Cause} ({excuse})");
+                findings[i] = new(true, $"{findings[i].Cause} ({excuse})") { History = findings[i].History };
             }
         }
 
@@ -110,11 +110,13 @@ internal sealed class FindingList(
         return [.. findings, new(wait is null, wait)];
     }
 
-    /// <returns>Null if there is neither a cause nor a problem.</returns>
-    private static string? Describe(IHistory history, params IEnumerable<string?> causes)
+    /// <summary>Adds the history's name and its problems to the cause, which stays null if there is none.</summary>
+    private static Finding Describe(IHistory history, Finding finding, IEnumerable<string> problems)
     {
-        string text = string.Join("; ", causes.Concat(history.Problems).OfType<string>().Distinct());
-        return text.Length == 0 ? null : $"{history.Name}: {text}";
+        string text = string.Join(
+            "; ", problems.Prepend(finding.Cause).Concat(history.Problems).OfType<string>().Distinct());
+        return text.Length == 0 ? finding with { Cause = null }
+            : finding with { Cause = $"{history.Name}: {text}", History = history.Name };
     }
 
     private ReplicaHealth Assemble(Standing standing, Finding[] ofHistories)
@@ -122,21 +124,23 @@ internal sealed class FindingList(
         (IReadOnlyList<ReplicaStatus> peers, int? tolerance, _) = measure();
         var zones = new ZoneHealth(host, peers, [.. ofHistories.SelectMany(static it => it.RemoteHolders)]);
         ReplicaStatus[] down = [.. peers.Where(static peer => !peer.IsReachable)];
+
+        // The replica's own causes and its lost peers come first, because they explain those of its histories.
         Finding[] findings =
         [
             new(standing.MayServe, standing.Reason),
             OfShards(static shard => shard.Loop.Fault?.Reason),
-            .. ofHistories,
             OfShards(static shard => shard.Loop.Shard.DiskProblem),
             Finding.Local(host.Options.Budget!.Problem),
             new(true, host.Options.Budget.EvictionProblem),
             new(true, host.CertificateProblem),
-            .. Added(),
             new(true, zones.Problem),
             .. down.Select(it => new Finding(true, host.Loop.Peers.IsTooOld(it.Replica)
                 ? $"replica {it.Replica} {IO.Transport.Hello.TooOld}"
                 : $"replica {it.Replica} is unreachable since {it.Since:u}")),
             new(true, down.Length > 0 && tolerance >= 0 ? $"fault tolerance: {tolerance}" : null),
+            .. Added(),
+            .. ofHistories,
         ];
         return new(findings, standing, peers, tolerance, zones);
     }

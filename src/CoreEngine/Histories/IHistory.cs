@@ -46,6 +46,9 @@ internal sealed record Finding(bool Serves, string? Cause, bool NeedsPeers = fal
     /// <summary>For each part that only other replicas hold, those replicas.</summary>
     internal IReadOnlyList<uint>[] RemoteHolders { get; init; } = [];
 
+    /// <summary>The name with which the cause begins, before a colon and a space. Null if it has none.</summary>
+    internal string? History { get; init; }
+
     /// <summary>Its cause lies in this replica, so liveness shows it.</summary>
     internal bool IsLocal { get; private init; }
 

@@ -3,8 +3,10 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.IO;
 using System.Linq;
+using System.Net;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Microsoft.AspNetCore.Builder;
 using PuppeteerSharp;
 using Xunit;
@@ -76,11 +78,11 @@ public sealed class BrowserTests : IAsyncLifetime
         Task load = LoadAsync(groups[..4], 5);
         await ShowsAsync("#members tbody tr:nth-child(1)", "Leader");
         await ShowsAsync("#members tbody tr:nth-child(3)", @"127.0.0.1:\d+Disconnected[1-9]");
-        await ShowsAsync("#peers tbody tr:nth-child(1)", @"^2Reachable since .*\d m?s[\d.]+ [kM]B/s[\d.]+ [kM]B/s$");
+        await ShowsAsync("#peers tbody tr:nth-child(1)", @"^2Reachable since .*\d m?s([\d.]+ [kM]?B/s){2}$");
         await ShowsAsync("#peers tbody tr:nth-child(2)", "^3Unreachable since .*–––$");
         await ShowsAsync("#disk", @"^[\d.]+ m?s$");
         await ShowsAsync("#tolerance", "^No quorum$");
-        await ShowsAsync("#p99", "[1-9]");
+        await ShowsAsync("#p99", @"^[\d.]+ m?s$");
         await ShowsAsync("#applied", "[1-9]");
         Assert.True(await IsAsync("document.querySelector('path.applied').getBBox().height > 10"));
         await ScreenshotAsync("desktop");
@@ -161,7 +163,7 @@ public sealed class BrowserTests : IAsyncLifetime
         await using HostCluster cluster = await DashboardTests.StartStoreAsync(Markup);
         await _page.GoToAsync($"{cluster.UrlOf(1)}coreengine");
         await ShowsAsync("#ranges a", Markup);
-        await ShowsAsync("#ranges tbody tr:nth-child(2)", @"end\)661[\d.]+$");
+        await ShowsAsync("#ranges tbody tr:nth-child(2)", @"end\)66 B1[\d.]+$");
         Assert.True(await IsAsync("!window.ran && !document.querySelector('img')"));
         await ScreenshotAsync("ranges");
         await UsePhoneAsync();
@@ -182,6 +184,111 @@ public sealed class BrowserTests : IAsyncLifetime
             await UsePhoneAsync();
             await ScreenshotAsync("recipes-phone");
         });
+
+    [ToolFact("chromium")]
+    public async Task The_lag_of_a_stopped_leader_is_not_the_whole_log()
+    {
+        await using HostCluster cluster = await OutageReportTests.StartAsync(groups: 1);
+        (int old, int next) = await OutageReportTests.WriteAndStopLeaderAsync(cluster);
+        await _page.GoToAsync($"{cluster.UrlOf(next)}coreengine");
+        await ShowsAsync("#groups td:last-child", "^[1-3]$");
+        await ShowsAsync($"#members tbody tr:nth-child({old})", "DisconnectedUnknown$");
+        await ShowsAsync("#leader", $@"^Replica {next} \(here\)$");
+        await ShowsAsync("#findings", $"^This replica is ready.*replica {old} is unreachable");
+    }
+
+    [ToolFact("chromium")]
+    public async Task Without_a_quorum_the_locks_are_unknown_and_the_page_causes_no_failed_calls()
+    {
+        await using HostCluster cluster = await OutageReportTests.StartAsync(groups: 1, static it => it.AddLocks());
+        await _page.GoToAsync($"{cluster.UrlOf(1)}coreengine");
+        await ShowsAsync("#locks tbody", "^locks00$");
+        await OutageReportTests.StopMajorityAsync(cluster);
+        await ShowsAsync("#locks tbody", "^locksUnknown");
+        await ShowsAsync("#problem", @"Stalled for [1-9]\d s");
+        Assert.Equal(0, await _page.EvaluateExpressionAsync<double>("""
+            fetch('?format=json').then(it => it.json()).then(it => Math.max(...it.history.map(at => at.failed)))
+            """));
+        await ShowsAsync("#failed", "^0$");
+    }
+
+    [ToolFact("chromium")]
+    public async Task A_phone_shows_the_cause_and_the_leader_of_many_groups_without_scrolling()
+    {
+        await using HostCluster cluster = await OutageReportTests.StartAsync(groups: 27);
+        await _page.GoToAsync($"{cluster.UrlOf(1)}coreengine");
+        await ShowsAsync("#total-groups", "^27$");
+        await UsePhoneAsync();
+        await ScreenshotAsync("healthy-phone");
+        await OutageReportTests.StopMajorityAsync(cluster);
+        await ShowsAsync("#findings", "^This replica is not ready.*replica 2 is unreachable.*27 groups.*no quorum");
+        await ShowsAsync("#leader", "^None$");
+        await ScreenshotAsync("outage-phone");
+        Assert.True(await IsAsync("findings.scrollHeight <= findings.clientHeight"));
+        Assert.True(await IsAsync("leader.getBoundingClientRect().bottom < innerHeight * 0.75"));
+        await _page.SetViewportAsync(new ViewPortOptions { Width = 1280, Height = 720 });
+        await ScreenshotAsync("outage");
+    }
+
+    [ToolFact("chromium")]
+    public async Task Times_have_one_zone_and_latencies_their_units()
+    {
+        await using var cluster = new MonitoredCluster(2);
+        await cluster.StartAsync();
+        Group group = await cluster.OpenAsync("orders");
+        await group.WaitForLeaderAsync();
+        await _page.EmulateTimezoneAsync("Asia/Kathmandu");
+        await OpenAsync(cluster);
+
+        // The proposal takes until it times out.
+        await cluster.Engine(2).DisposeAsync();
+        _ = await group.ProposeAsync([0]);
+        await ShowsAsync("#latency", @"^0 ms[\d.]+ m?s[\d.]+ s\d\d:\d\d:\d\dZ\d\d:\d\d:\d\dZ$");
+        await ShowsAsync("#findings", "replica 2 is unreachable");
+        string since = Regex.Match(await TextAsync("#findings"), @"since [\d: -]+:").Value;
+        await ShowsAsync("#peers tbody", $@"Unreachable {since}\d\dZ");
+    }
+
+    [ToolFact("chromium")]
+    public async Task A_silent_cut_shows_between_replicas_and_between_the_page_and_its_replica()
+    {
+        await using var cluster = new MonitoredCluster(3);
+        using TcpProxy first = new(cluster.Address(1)), second = new(cluster.Address(2));
+        using TcpProxy third = new(cluster.Address(3)), web = new(IPEndPoint.Parse(cluster.Url.Authority));
+        TcpProxy[] links = [first, second, third];
+        cluster.Options = options => options with
+        {
+            Peers = [.. options.Peers.Select(peer => options.Replica == 3 || peer.Replica == 3
+                ? new Peer(peer.Replica, links[peer.Replica - 1].Endpoint)
+                : peer)],
+        };
+        await cluster.StartAsync();
+        await (await cluster.OpenAsync("orders")).WaitForLeaderAsync();
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard().AllowAnonymous());
+        await _page.GoToAsync($"http://{web.Endpoint}/coreengine");
+        await ShowsAsync("#tolerance", "^1$");
+
+        Silence(links);
+        await ShowsAsync("#members tbody tr:nth-child(3)", "Silent");
+        await ShowsAsync("#findings", "replica 3 is unreachable");
+        await ShowsAsync("#tolerance", "^0$");
+        Heal(links);
+        await ShowsAsync("#findings", "^This replica is ready, and has no problems.$");
+
+        Silence(web);
+        await ShowsAsync("#offline", "Connection lost.*data below is from");
+        Heal(web);
+        await ShowsAsync("#connection", "Live");
+
+        static void Silence(params TcpProxy[] proxies) =>
+            Array.ForEach(proxies, static it => it.Delay = TimeSpan.FromHours(1));
+
+        static void Heal(params TcpProxy[] proxies) => Array.ForEach(proxies, static it =>
+        {
+            it.Delay = TimeSpan.Zero;
+            it.Cut();
+        });
+    }
 
     private static async Task LoadAsync(Group[] groups, int seconds)
     {
@@ -215,13 +322,14 @@ public sealed class BrowserTests : IAsyncLifetime
         do
         {
             await Task.Delay(100);
-            text = await _page.EvaluateFunctionAsync<string>(
-                "s => { const e = document.querySelector(s); return e?.checkVisibility() ? e.textContent : ''; }",
-                selector);
+            text = await TextAsync(selector);
         }
         while (!Regex.IsMatch(text, pattern) && _errors.IsEmpty && clock.Elapsed.TotalSeconds < 60);
         Assert.Matches(pattern, text);
     }
+
+    private Task<string> TextAsync(string selector) => _page.EvaluateFunctionAsync<string>(
+        "s => { const e = document.querySelector(s); return e?.checkVisibility() ? e.textContent : ''; }", selector);
 
     private Task<bool> IsAsync(string expression) => _page.EvaluateExpressionAsync<bool>(expression);
 

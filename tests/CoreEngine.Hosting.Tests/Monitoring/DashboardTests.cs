@@ -143,7 +143,7 @@ public sealed class DashboardTests
         JsonArray problems = (await StatusAsync(cluster, ""))["engine"]!["problems"]!.AsArray();
         Assert.Equal(25, problems.Count);
         Assert.Contains(cluster.Error, $"{problems[0]}", StringComparison.Ordinal);
-        Assert.StartsWith("6 more", $"{problems[12]}", StringComparison.Ordinal);
+        Assert.StartsWith("6 more", $"{problems[24]}", StringComparison.Ordinal);
     }
 
     [Fact]

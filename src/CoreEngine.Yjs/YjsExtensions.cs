@@ -87,7 +87,12 @@ public static class YjsExtensions
         try
         {
             _ = await store.LoadAsync(default, cancellationToken).ConfigureAwait(false);
-            return store.Read(static content => content.Encode());
+            return store.Read(content =>
+            {
+                // A snapshot that a client took names the mark, and cannot be restored from a document without it.
+                _ = keeps && content.Add(new RoomMark(store).Update);
+                return content.Encode();
+            });
         }
         finally
         {

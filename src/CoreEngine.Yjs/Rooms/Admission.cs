@@ -31,7 +31,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         string name = context.Request.RouteValues["room"] as string ?? "";
         try
         {
-            rejection = CheckRequest(context, name) ?? await AdmitAsync(context, name).ConfigureAwait(false);
+            rejection = CheckRequest(context) ?? await AdmitAsync(context, name).ConfigureAwait(false);
         }
         catch (CloseException closure)
         {
@@ -71,16 +71,11 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         });
     }
 
-    private (int, string)? CheckRequest(HttpContext context, string name)
+    private (int, string)? CheckRequest(HttpContext context)
     {
         if (!context.WebSockets.IsWebSocketRequest)
         {
             return (400, "This endpoint accepts only WebSocket requests. Connect with y-websocket.");
-        }
-
-        if (CheckName(name) is { } error)
-        {
-            return (400, error);
         }
 
         // Behind a proxy that ends TLS, a page of the same origin has https while its request has http.
@@ -95,6 +90,11 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
     /// <summary>Serves a connection until it ends, or returns why it is rejected.</summary>
     private async Task<(int, string)?> AdmitAsync(HttpContext context, string name)
     {
+        if (CheckName(name) is { } error)
+        {
+            return await RefuseNameAsync(context, error).ConfigureAwait(false);
+        }
+
         long authorized = Ambient.Time.GetTimestamp();
         int hash = HashOf(context.Request);
         YjsAccess access = options.Authorize is { } authorize
@@ -105,12 +105,21 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return await DenyAsync(context, hash, $"Access to room '{name}' is denied.").ConfigureAwait(false);
         }
 
-        RoomStore? store =
-            await server.OpenAsync(name, access, revives: false, context.RequestAborted).ConfigureAwait(false);
+        // A name that may be refused must not create its room.
+        CancellationToken aborted = context.RequestAborted;
+        bool isLiteral = EncodedSlashes.AreLiteral(context, name);
+        RoomStore? store = await server
+            .OpenAsync(name, isLiteral ? YjsAccess.ReadOnly : access, revives: false, aborted).ConfigureAwait(false);
+        if (isLiteral && (store is null
+            || !await EncodedSlashes.MayBeLiteralAsync(store.Document, aborted).ConfigureAwait(false)))
+        {
+            return await RefuseNameAsync(context, EncodedSlashes.Refusal).ConfigureAwait(false);
+        }
+
         if (store is null)
         {
             string path = YjsExtensions.DocumentPrefix + name;
-            if (!await server.Engine.Documents.IsDeletedAsync(path, context.RequestAborted).ConfigureAwait(false))
+            if (!await server.Engine.Documents.IsDeletedAsync(path, aborted).ConfigureAwait(false))
             {
                 return (404, $"Room '{name}' does not exist, and a read-only client cannot create it.");
             }
@@ -119,6 +128,13 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return await CloseAsync(context, CloseReason.RoomDeleted, "The room was deleted.").ConfigureAwait(false);
         }
 
+        await ConnectAsync(context, name, store, access, authorized, hash).ConfigureAwait(false);
+        return null;
+    }
+
+    private async Task ConnectAsync(
+        HttpContext context, string name, RoomStore store, YjsAccess access, long authorized, int hash)
+    {
         string? user = options.IdentifyUser(context);
         using var outbox = new SendQueue(options.MaxQueuedBytes, options.Timeouts.Close) { User = user };
         Room room = server.Join(name, store, outbox, authorized);
@@ -139,12 +155,17 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             }
 
             server.Telemetry.Closed(name, outbox.Closure!.Reason, outbox.Closure.Message);
-            return null;
         }
         finally
         {
             server.Leave(room, outbox);
         }
+    }
+
+    private Task<(int, string)?> RefuseNameAsync(HttpContext context, string detail)
+    {
+        server.Telemetry.Rejected(400, detail);
+        return CloseAsync(context, CloseReason.Invalid, detail);
     }
 
     private async Task<(int, string)?> DenyAsync(HttpContext context, int hash, string detail)

@@ -33,6 +33,9 @@ internal sealed class Connection(
     /// <summary>Whether the rest of the current message is discarded.</summary>
     private bool _isSkipping;
 
+    /// <summary>Whether the <see cref="RoomMark"/> has been sent.</summary>
+    private bool _isMarked;
+
     /// <summary>Returns once the client has closed the connection, or has been too slow to.</summary>
     internal async Task ReceiveAsync()
     {
@@ -191,6 +194,7 @@ internal sealed class Connection(
             throw Messages.Refused(error);
         }
 
+        update = room.Mark.Remove(update);
         _batch.Add(access == YjsAccess.ReadWrite ? WithoutForeignDeletions(update) : update);
         _batchBytes += update.Length;
     }
@@ -233,6 +237,12 @@ internal sealed class Connection(
 
     private async Task AnswerAsync(byte[] vector)
     {
+        if (!room.Mark.Check(vector) && !_isMarked)
+        {
+            outbox.Add(Messages.Update(room.Mark.Update));
+            _isMarked = true;
+        }
+
         await FlushAsync().ConfigureAwait(false);
         outbox.AddAnswer(room.Store.Read(content => content.TryEncodeSince(vector, out byte[] missing)
             ? Messages.Missing(missing)

@@ -33,6 +33,7 @@ internal sealed class Room
         Name = name;
         _clients = [first];
         Store = store;
+        Mark = new RoomMark(store);
         Presence = new Presence(Broadcast, server.Options.Timeouts.Renewal);
         Exchange = new PresenceExchange(server.Engine, name, Presence, server.Options.Timeouts.Peer);
         _ = Task.Run(() => RunAsync(() => FollowAsync(previous)));
@@ -48,6 +49,8 @@ internal sealed class Room
     internal string Name { get; }
 
     internal RoomStore Store { get; }
+
+    internal RoomMark Mark { get; }
 
     internal Presence Presence { get; }
 

@@ -213,6 +213,11 @@ internal sealed class RoomServer : IDisposable
             loaded.Close(CloseReason.RoomDeleted, "The room was deleted.");
         }
 
+        if (access == YjsAccess.ReadWrite)
+        {
+            await EncodedSlashes.RecordAsync(document, token).ConfigureAwait(false);
+        }
+
         bool keeps = await RoomStore.KeepsDeletedAsync(document, WantsHistory(name), token).ConfigureAwait(false);
         return new RoomStore(document, () => Telemetry.RewriteDropped(name), keeps);
 

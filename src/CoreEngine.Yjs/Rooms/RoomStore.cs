@@ -19,8 +19,8 @@ namespace CoreEngine.Yjs.Rooms;
 internal sealed class RoomStore(Document document, Action? onConflict = null, bool keepsDeleted = false)
 {
     internal const string HistoryBegan = "The room now keeps deleted content. Connect again.";
+    internal const string FieldsName = "updates";
 
-    private const string FieldsName = "updates";
     private const int PartBytes = 192 << 10;
     private const int RemovalsMax = 1024;
     private const int EntryOverheadBytes = 96;

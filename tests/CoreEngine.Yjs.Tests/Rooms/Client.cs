@@ -107,6 +107,15 @@ internal sealed class Client : IDisposable
         }
     }
 
+    /// <summary>All that it has received, as a browser would save it, and the state vector of that.</summary>
+    internal (byte[] Update, byte[] Vector) Save()
+    {
+        lock (_content)
+        {
+            return (_content.Encode(), _content.StateVector());
+        }
+    }
+
     internal Task SeesAsync(long client, string json) =>
         UntilAsync(() => States.TryGetValue(client, out string? state) && state == json, $"{client} is {json}");
 

@@ -154,7 +154,10 @@ public sealed class GuardTests
         await using Site site = await Site.StartAsync(1);
         foreach (string name in new[] { "", "a%0Ab", "a%1B", "a%E2%80%A8b", new string('a', 125), new string('é', 63) })
         {
-            Assert.Equal(400, (await site.ConnectAsync(1, name)).Status);
+            // A browser hides the status of a failed handshake.
+            Client client = await site.ConnectAsync(1, name);
+            Assert.Equal(4400, await client.ReadUntilClosedAsync());
+            Assert.Contains("124 bytes", client.CloseText, StringComparison.Ordinal);
         }
 
         await site.JoinAsync(1, new string('é', 62));

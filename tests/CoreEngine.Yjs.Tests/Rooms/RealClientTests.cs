@@ -17,9 +17,11 @@ public sealed class RealClientTests
         {
             Task<string> errors = node.StandardError.ReadToEndAsync();
             string? request;
-            while ((request = await node.StandardOutput.ReadLineAsync()) is "stop 1" or "start 1")
+            while ((request = await node.StandardOutput.ReadLineAsync()) is "stop 1" or "start 1" or "recreate")
             {
-                await (request == "stop 1" ? site.StopAsync(1) : site.StartAsync(1));
+                await (request == "stop 1" ? site.StopAsync(1)
+                    : request == "start 1" ? site.StartAsync(1)
+                    : RecreateAsync(site));
                 await node.StandardInput.WriteLineAsync();
             }
 
@@ -29,5 +31,11 @@ public sealed class RealClientTests
         {
             node.Kill();
         }
+    }
+
+    private static async Task RecreateAsync(Site site)
+    {
+        await site.Engine(2).Documents.DeleteAsync("yjs/room", copies: 3);
+        await site.Engine(2).ApplyYjsUpdateAsync("room", Client.Typing("new"));
     }
 }

@@ -6,6 +6,8 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Yjs.Format;
+using CoreEngine.Yjs.Rooms;
 using CoreEngine.Yjs.Tests.Format;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
@@ -136,7 +138,7 @@ public sealed class ServerTests
         await author.SyncAsync();
         await author.UpdateAsync(Deleting(1, 0, 1000));
         Assert.Equal((1013, 1013), (await near.ClosedAsync(), await far.ClosedAsync()));
-        byte[] expected = [.. Typing(text)[..^1], .. Deleting(1, 0, 1000)[1..]];
+        byte[] expected = await KeptAsync(site, Typing(text), Deleting(1, 0, 1000));
         await UntilAsync(async () => (await site.Engine(2).ReadYjsRoomAsync("room"))!.SequenceEqual(expected));
     }
 
@@ -226,8 +228,19 @@ public sealed class ServerTests
         await client.UpdateAsync(Updates.Merge(Typing("price 100"), Deleting(1, 6, 3)).Encode());
         await client.LeaveAsync();
         await UntilAsync(async () => (await site.EntriesAsync(1)).Keys.ToArray() is [['m', ..]]);
-        byte[] expected = [.. Typing("price 100")[..^1], .. Deleting(1, 6, 3)[1..]];
+        byte[] expected = await KeptAsync(site, Typing("price 100"), Deleting(1, 6, 3));
         Assert.Equal(expected, await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+
+    /// <summary>What the server reads from a room that keeps deleted content.</summary>
+    private static async Task<byte[]> KeptAsync(Site site, byte[] typing, byte[] deleting)
+    {
+        UpdateSet all = new(keepsDeleted: true);
+        var mark = new RoomMark(new(await site.Engine(1).Documents.OpenAsync("yjs/room")));
+        Array.ForEach([typing, deleting, mark.Update], update => all.Add(update));
+        byte[] encoded = all.Encode();
+        Assert.True(encoded.AsSpan().IndexOf(typing.AsSpan(1..^1)) > 0);
+        return encoded;
     }
 
     private static Task UntilPurgedAsync(Site site) => UntilAsync(

@@ -99,7 +99,30 @@ public sealed class StorageTests
         await client.SyncAsync();
         Assert.Equal(Typing("plan"), await site.Engine(1).ReadYjsRoomAsync("a/b"));
         Assert.Equal(Typing("plan"), await site.Engine(1).ReadYjsRoomAsync("a%2Fb"));
-        Assert.True((await site.JoinAsync(1, "a%252Fb")).Has(Typing("plan")));
+    }
+
+    [Fact]
+    public async Task A_name_with_the_escape_of_a_slash_opens_only_a_room_of_an_earlier_release()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Assert.Equal(4400, await (await site.ConnectAsync(1, "a%252Fb")).ReadUntilClosedAsync());
+        Assert.Empty(await site.Engine(1).Documents.ListAsync());
+        Client slash = await site.JoinAsync(1, "a%2Fb?note=%252F");
+        await slash.UpdateAsync(Typing("plan"));
+        await slash.SyncAsync();
+        await site.Engine(1).ApplyYjsUpdateAsync("c%2fd", Typing("plan"));
+        foreach (string name in new[] { "a%252Fb", "a%252Fb?note=%2F", "c%252fd" })
+        {
+            Assert.Equal(4400, await (await site.ConnectAsync(1, name)).ReadUntilClosedAsync());
+        }
+
+        Document stored = await site.Engine(1).Documents.OpenAsync("yjs/old%2Froom");
+        await stored.Fields("updates").SetBytesAsync("u", Typing("kept"));
+        Assert.True((await site.JoinAsync(1, "old%2Froom")).Has(Typing("kept")));
+        Client literal = await site.JoinAsync(1, "old%252Froom");
+        await literal.UpdateAsync(Typing("!", 1, 4));
+        await literal.SyncAsync();
+        Assert.Equal(Typing("kept!"), await site.Engine(1).ReadYjsRoomAsync("old%2Froom"));
     }
 
     [Fact]
@@ -115,7 +138,7 @@ public sealed class StorageTests
         await clients[2].SyncAsync();
         Assert.Equal(Typing("hello"), Assert.Single(await site.EntriesAsync(3)).Value);
         Assert.Equal(Typing("hello"), await site.Engine(3).ReadYjsRoomAsync("room"));
-        Assert.Equal(0, elsewhere.Count(0, 2));
+        Assert.False(elsewhere.Has(Typing("h")));
         Assert.Null(await site.Engine(1).ReadYjsRoomAsync("none"));
         Assert.Equal(["yjs/other", "yjs/room"], await site.Engine(1).Documents.ListAsync());
     }

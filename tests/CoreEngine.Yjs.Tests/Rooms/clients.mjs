@@ -58,5 +58,19 @@ await until(() => agree(5_000_518));
 await ask("start 1");
 const late = join(urls[0], "late");
 await until(() => late.text.length === 5_000_518 && `${late.text}` === `${ann.text}` && late.sees("bob"));
+
+// A client that was away while the room was deleted and created again does not bring its copy back.
+for (const { provider } of [ann, bob, eve, late]) provider.disconnect();
+await ask("recreate");
+let code;
+bob.provider.on("closed", (event) => { ({ code } = event); });
+bob.provider.connect();
+const fresh = join(urls[1], "fresh");
+await until(() => code === 4404 && fresh.provider.synced);
+fresh.provider.disconnect();
+fresh.text.insert(3, "!");
+fresh.provider.connect();
+const witness = join(urls[2], "witness");
+await until(() => `${witness.text}` === "new!");
 console.log("done");
 process.exit(0);

@@ -292,7 +292,7 @@ internal sealed class Connection(
 
     private void UpdatePresence(byte[] states)
     {
-        if (room.Presence.Update(this, states, out bool isDropped))
+        if (room.Presence.Update(this, states, outbox, out bool isDropped))
         {
             room.Exchange.Notify(hasChanged: true);
         }

@@ -31,7 +31,7 @@ internal sealed class Presence(Action<byte[]> broadcast, TimeSpan renewal)
 
     /// <summary>Takes a connection's own state from its message, and returns true if that changed.</summary>
     /// <remarks>A state that exceeds a limit is dropped, so that presence never keeps a client from editing.</remarks>
-    internal bool Update(Connection owner, ReadOnlySpan<byte> update, out bool isDropped)
+    internal bool Update(Connection owner, ReadOnlySpan<byte> update, SendQueue outbox, out bool isDropped)
     {
         isDropped = false;
         bool hasChanged = false;
@@ -53,7 +53,14 @@ internal sealed class Presence(Action<byte[]> broadcast, TimeSpan renewal)
                     continue;
                 }
 
+                bool isFirst = _states.GetValueOrDefault(state.Client)?.Owner is null;
                 hasChanged = Set([state]);
+                if (isFirst && state.Clock < int.MaxValue)
+                {
+                    // A client that comes from another replica repeats its clock, which the others remember as
+                    // removed. It adopts this higher one, and announces itself again.
+                    outbox.Add(Messages.Awareness(Encode([state with { Clock = state.Clock + 1 }])));
+                }
             }
         }
 

@@ -82,7 +82,12 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
             CallResult result = await engine.Calls.CallAsync(peer.Replica, Handler, request, timeout)
                 .ConfigureAwait(false);
             bool hasFailed = result.Status != CallStatus.Replied;
-            _ = presence.Replace(peer, hasFailed ? Presence.NoStates : result.Reply.Span);
+            if (presence.Replace(peer, hasFailed ? Presence.NoStates : result.Reply.Span) && hasFailed)
+            {
+                // Its clients may have moved, and their new replica's report was ignored while this one owned them.
+                Notify(hasChanged: false);
+            }
+
             lock (_gate)
             {
                 // A peer that cannot be reached has dropped this replica's states too.

@@ -13,6 +13,26 @@ namespace CoreEngine.Yjs.Tests.Rooms;
 public sealed class PresenceTests
 {
     [Fact]
+    public async Task A_client_that_moves_to_a_replica_without_the_room_is_given_a_clock_that_the_others_accept()
+    {
+        await using Site site = await Site.StartAsync();
+        (Client before, Client witness) = (await site.JoinAsync(1), await site.JoinAsync(3));
+        await before.SendAsync(Presence(7, 5, "1"));
+        await witness.SeesAsync(7, "1");
+        await before.LeaveAsync();
+        await witness.SeesAsync(7, "null");
+
+        // As y-websocket does, it repeats its clock, and then echoes the state that it receives.
+        Client after = await site.JoinAsync(2);
+        await after.SendAsync(Presence(7, 5, "1"));
+        await UntilAsync(() => after.Count(Presence(7, 6, "1")) == 1);
+        await after.SendAsync(Presence(7, 6, "1"));
+        await witness.SeesAsync(7, "1");
+        await after.SyncAsync();
+        Assert.Equal(0, after.Count(Presence(7, 7, "1")));
+    }
+
+    [Fact]
     public async Task Presence_reaches_its_sender_and_newcomers_and_never_the_disk()
     {
         await using Site site = await Site.StartAsync();

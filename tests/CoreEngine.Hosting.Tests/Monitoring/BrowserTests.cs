@@ -77,7 +77,10 @@ public sealed class BrowserTests : IAsyncLifetime
         });
         Task load = LoadAsync(groups[..4], 5);
         await ShowsAsync("#members tbody tr:nth-child(1)", "Leader");
-        await ShowsAsync("#members tbody tr:nth-child(3)", @"127.0.0.1:\d+Disconnected[1-9]");
+        await ShowsAsync("#members tbody tr:nth-child(2)", @"127.0.0.1:\d+Connected[\d,]+$");
+
+        // Replica 1 knows the lag only if it led before replica 3 was lost.
+        await ShowsAsync("#members tbody tr:nth-child(3)", @"127.0.0.1:\d+Disconnected([1-9]|Unknown)");
         await ShowsAsync("#peers tbody tr:nth-child(1)", @"^2Reachable since .*\d m?s([\d.]+ [kM]?B/s){2}$");
         await ShowsAsync("#peers tbody tr:nth-child(2)", "^3Unreachable since .*–––$");
         await ShowsAsync("#disk", @"^[\d.]+ m?s$");

@@ -64,7 +64,8 @@ public sealed record EngineOptions
     public TransportSecurity? TransportSecurity { get; init; }
 
     /// <summary>Allows unencrypted data outside loopback: TCP without <see cref="TransportSecurity"/>, and
-    /// <see cref="PeerTransport.Fabric"/> with or without it. The default is false.</summary>
+    /// <see cref="PeerTransport.Fabric"/> with or without it. It also admits other users' processes on loopback. The
+    /// default is false.</summary>
     /// <remarks>Anyone who can capture the traffic can read all data. Without <see cref="TransportSecurity"/>, anyone
     /// who can connect can also pose as a replica. This option never turns TLS off.</remarks>
     public bool TrustedNetwork { get; init; }

@@ -1,24 +1,27 @@
 using System;
 using System.IO;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Sockets;
+using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>One connection's TLS session, identity and permissions.</summary>
 internal sealed class ClientLogin : IDisposable
 {
-    internal const string Required = "NOAUTH Authentication required.";
-
     private const int FailuresMax = 5;
     private const int NameBytesMax = 1024;
 
     private readonly ServerState _server;
     private readonly LoopSocket _socket;
     private readonly SslStream? _tls;
+
+    /// <summary>Why this connection gets nothing without a password although others do, or null.</summary>
+    private readonly string? _denial;
 
     /// <summary>Closes a connection that would occupy a slot without ever logging in.</summary>
     private Timer? _deadline;
@@ -28,7 +31,8 @@ internal sealed class ClientLogin : IDisposable
     internal ClientLogin(LoopSocket socket, ServerState server)
     {
         (_socket, _server, Id) = (socket, server, server.Counters.NextClientId());
-        Access = server.Security.Anonymous;
+        _denial = server.Security.ChecksUser ? CheckUser(socket.Socket, server) : null;
+        Access = Anonymous;
         _isHandshaking = server.Security.HasTls;
         _tls = _isHandshaking ? new SslStream(socket, leaveInnerStreamOpen: true) : null;
         _deadline = _isHandshaking || Access == Access.None ? StartDeadline() : null;
@@ -46,6 +50,11 @@ internal sealed class ClientLogin : IDisposable
     internal bool IsHandshaking => _isHandshaking;
 
     internal bool HasFailedTooOften => _failures >= FailuresMax;
+
+    /// <summary>The error reply while the connection has no access.</summary>
+    internal string Required => _denial ?? "NOAUTH Authentication required.";
+
+    private Access Anonymous => _denial is null ? _server.Security.Anonymous : Access.None;
 
     public void Dispose()
     {
@@ -89,7 +98,7 @@ internal sealed class ClientLogin : IDisposable
     /// <summary>A client that has not logged in cannot send RESET, so it cannot extend its deadline.</summary>
     internal void Reset()
     {
-        (Access, Name) = (_server.Security.Anonymous, null);
+        (Access, Name) = (Anonymous, null);
         _deadline = Access == Access.None ? StartDeadline() : null;
     }
 
@@ -118,8 +127,8 @@ internal sealed class ClientLogin : IDisposable
     {
         if (_server.Security.Anonymous == Access.Admin)
         {
-            return isNamed && user.SequenceEqual("default"u8) ? null
-                : "ERR AUTH called without any password configured; see clientPasswordFile and adminPasswordFile";
+            return _denial ?? (isNamed && user.SequenceEqual("default"u8) ? null
+                : "ERR AUTH called without any password configured; see clientPasswordFile and adminPasswordFile");
         }
 
         Access access = _server.Security.AccessOf(password);
@@ -133,6 +142,23 @@ internal sealed class ClientLogin : IDisposable
         _failures++;
         _server.Log("auth", $"client {_socket.Socket.RemoteEndPoint} sent a wrong user name or password");
         return "WRONGPASS invalid username-password pair or user is disabled.";
+    }
+
+    private static string? CheckUser(Socket socket, ServerState server)
+    {
+        if (LocalUserRule.Check(socket.LocalEndPoint, socket.RemoteEndPoint) is not { } cause)
+        {
+            return null;
+        }
+
+        string text = $"connection needs a password, because {cause}; connect as the server's user or root, or set "
+            + "clientPasswordFile and adminPasswordFile, or remoteClientsInPlaintext if you trust every local user";
+        if (cause != LocalUserRule.Closed)
+        {
+            server.Log("user", $"a client's {text}");
+        }
+
+        return $"DENIED this {text}";
     }
 
     private Timer StartDeadline() =>

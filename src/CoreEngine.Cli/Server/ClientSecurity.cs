@@ -46,6 +46,9 @@ internal sealed class ClientSecurity
         : _config.AdminPasswordFile.Length > 0 ? Access.Data
         : Access.Admin;
 
+    /// <summary>Whether <see cref="Anonymous"/> holds only for the server's own user and root.</summary>
+    internal bool ChecksUser => Anonymous != Access.None && !_config.RemoteClientsInPlaintext;
+
     /// <summary>Describes a port that lacks TLS or a client password.</summary>
     internal string Risk => (HasTls ? "with TLS" : "in plaintext") + Anonymous switch
     {

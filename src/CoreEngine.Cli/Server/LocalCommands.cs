@@ -88,7 +88,7 @@ internal static class LocalCommands
         }
 
         string? problem = auth > 0 ? login.Authenticate(reader.Argument(auth + 1), reader.Argument(auth + 2))
-            : login.Access == Access.None ? ClientLogin.Required
+            : login.Access == Access.None ? login.Required
             : null;
         if (problem is null && name > 0)
         {

@@ -33,6 +33,7 @@ internal sealed class MemoryBudget
     /// <summary>Bytes of admitted writes that are still in flight.</summary>
     private long _reserved;
     private long _inputBytes;
+    private long _refusals;
 
     /// <summary>The store may grow to this size before the heap is measured again.</summary>
     private long _measuredUpTo;
@@ -54,6 +55,19 @@ internal sealed class MemoryBudget
 
     /// <summary>The limit on keys and values, counted as in <see cref="KeyValueStore.ChargedBytes"/>.</summary>
     internal long DataBytesMax { get; }
+
+    /// <summary>What this replica can hold now. It is less than the limit if something else fills the heap.</summary>
+    internal long Capacity =>
+        _isBinding && !CanGrowStore() ? long.Min(_store.ChargedBytes, DataBytesMax) : DataBytesMax;
+
+    /// <summary>The other member with the least capacity, or null.</summary>
+    internal PeerCapacity? Smallest { get; set; }
+
+    /// <summary>The limit that writes must meet.</summary>
+    internal long ClusterBytesMax => long.Min(DataBytesMax, Smallest?.Bytes ?? long.MaxValue);
+
+    /// <summary>How many writes did not fit.</summary>
+    internal long Refusals => Volatile.Read(ref _refusals);
 
     /// <summary>Measures the heap in use. Tests replace it, because they share their heap with other tests.</summary>
     internal required Func<long> HeapInUse { get; init; }
@@ -94,14 +108,16 @@ internal sealed class MemoryBudget
     /// <param name="held">The caller's total, to <see cref="Release"/> when its writes have completed.</param>
     internal bool TryReserve(int bytes, ref long held)
     {
-        if (!_isBinding)
+        long limit = ClusterBytesMax;
+        if (limit >= _store.BytesMax)
         {
             return true;
         }
 
         int charge = KeyValueStore.ChargeOf(bytes);
-        if (Interlocked.Add(ref _reserved, charge) + _store.ChargedBytes > DataBytesMax || !CanGrowStore())
+        if (Interlocked.Add(ref _reserved, charge) + _store.ChargedBytes > limit || (_isBinding && !CanGrowStore()))
         {
+            Interlocked.Increment(ref _refusals);
             Interlocked.Add(ref _reserved, -charge);
             return false;
         }

@@ -254,7 +254,7 @@ internal sealed class RespSession : IDisposable
         if (_login.Access == Access.None && _reader.ArgumentBytes > ServerLimits.LargeCommandBytes)
         {
             // Only authenticated clients get a share of the budget.
-            _replies.Error(Encoding.UTF8.GetBytes(ClientLogin.Required));
+            _replies.Error(Encoding.UTF8.GetBytes(_login.Required));
             _isEnding = true;
         }
 
@@ -403,9 +403,13 @@ internal sealed class RespSession : IDisposable
             return null;
         }
 
+        string where = _server.Memory.Smallest is { } peer && peer.Bytes < _server.Memory.DataBytesMax
+            ? $" of replica {peer.Replica}"
+            : "";
         _server.Log(
-            "memory", "refusing writes at the memory limit: delete keys, or raise the heap limit or maxMemoryBytes");
-        return "OOM command not allowed when used memory > 'maxmemory'.";
+            "memory",
+            $"refusing writes at the memory limit{where}: delete keys, or raise the heap limit or maxMemoryBytes");
+        return $"OOM command not allowed when used memory > 'maxmemory'{where}.";
     }
 
     /// <returns>False if the command must run alone.</returns>

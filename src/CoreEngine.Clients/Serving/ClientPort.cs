@@ -52,7 +52,10 @@ internal sealed class ClientPort(IServiceProvider services, CoreEngineBuilder bu
             engine.Host.Options.TransportSecurity, engine.Cluster, engine.Replica, static (_, _) => { });
         Server = new(engine, builder.Shared.ToDictionary(Call.NameOf, Serve), monitor);
         var options = new PortOptions(
-            _address, engine.Cluster, _credentials, loggers, text => monitor.Warn(text, affectsHealth: false));
+            _address, engine.Cluster, _credentials, loggers, text => monitor.Warn(text, affectsHealth: false))
+        {
+            IsTrusted = engine.Host.Options.TrustedNetwork,
+        };
         _listener = await services.GetRequiredService<IClientNetwork>().ListenAsync(options, Server)
             .ConfigureAwait(false);
         loggers.CreateLogger(ClientLog.Category).ClientPortOpened(_address);

@@ -90,6 +90,7 @@ internal sealed class GrpcClientStream : IClientStream
     {
         string cause = error.Status.DebugException?.GetBaseException().Message ?? error.Status.Detail;
         return _validator?.Text is [_, ..] refusal ? refusal
+            : error.StatusCode == StatusCode.PermissionDenied ? cause
             : _socket is null || _call.ResponseStream.Current is not null ? cause
             : $"{cause} (check that this is a replica's ClientAddress, that both sides use TLS or neither, and whether "
                 + "its log refuses this client's certificate)";

@@ -6,9 +6,11 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
+using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
+using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -36,8 +38,9 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
     public HttpContext CreateContext(IFeatureCollection contextFeatures) =>
         new DefaultHttpContext(contextFeatures) { RequestServices = app.Services };
 
-    public Task ProcessRequestAsync(HttpContext context) => context.Request.Path.Value == Replica.Connect.FullName
-        ? pipeline(context)
+    public Task ProcessRequestAsync(HttpContext context) =>
+        context.Features.Get<Denial>() is { } denial ? denial.ReplyAsync(context.Response)
+        : context.Request.Path.Value == Replica.Connect.FullName ? pipeline(context)
         : UnaryTransfer.RunAsync(context, pipeline, server);
 
     public void DisposeContext(HttpContext context, Exception? exception)
@@ -100,6 +103,7 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
             listen.Use(next => connection =>
             {
                 connection.Features.Set(new ConnectionBudget(budget));
+                connection.Features.Set(CheckUser(options, connection));
                 return next(connection);
             });
             if (options.Credentials is not null)
@@ -112,6 +116,24 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
                 });
             }
         });
+    }
+
+    private static Denial? CheckUser(PortOptions options, ConnectionContext connection)
+    {
+        if (options is not { Credentials: null, IsTrusted: false }
+            || LocalUserRule.Check(connection.LocalEndPoint, connection.RemoteEndPoint) is not { } cause)
+        {
+            return null;
+        }
+
+        string text = $"refused a connection without TLS, because {cause}. Run the client as the replica's user, or "
+            + "set TransportSecurity, or TrustedNetwork on the replica if you trust every user of this machine";
+        if (cause != LocalUserRule.Closed)
+        {
+            options.Refused(text);
+        }
+
+        return new($"The replica {text}.");
     }
 
     private static SslServerAuthenticationOptions OptionsOfHandshake(PortOptions options, string peer)
@@ -143,6 +165,18 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
         static ITimer After(double intervals, Action action) => Ambient.Time.CreateTimer(
             _ => action(), null, intervals * ClientLimits.MoveInterval, Timeout.InfiniteTimeSpan);
     };
+
+    /// <summary>Marks a connection whose calls all fail, so that its client learns why.</summary>
+    private sealed class Denial(string text)
+    {
+        internal Task ReplyAsync(HttpResponse response)
+        {
+            response.ContentType = "application/grpc";
+            response.Headers.GrpcStatus = $"{(int)StatusCode.PermissionDenied}";
+            response.Headers.GrpcMessage = text;
+            return Task.CompletedTask;
+        }
+    }
 
     /// <summary>Passes the server's warnings to the application's log.</summary>
     private sealed class Warnings(ILoggerFactory loggers) : ILoggerProvider

@@ -20,13 +20,17 @@ internal interface IClientNetwork
 }
 
 /// <param name="Credentials">Null for plaintext.</param>
-/// <param name="Refused">Is told why a peer's certificate was refused.</param>
+/// <param name="Refused">Is told why a peer's certificate or user was refused.</param>
 internal sealed record PortOptions(
     IPEndPoint Address,
     ClusterId Cluster,
     CredentialStore? Credentials,
     ILoggerFactory Loggers,
-    Action<string> Refused);
+    Action<string> Refused)
+{
+    /// <summary>Without TLS, every user of this machine may call.</summary>
+    internal bool IsTrusted { get; init; }
+}
 
 /// <summary>The replica behind a port.</summary>
 internal interface ICallServer

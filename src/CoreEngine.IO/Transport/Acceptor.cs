@@ -140,6 +140,13 @@ internal sealed class Acceptor : IDisposable
             return;
         }
 
+        if (_state.Options.CheckUser(socket, out string detail) is not HelloRefusal.None and var refusal)
+        {
+            socket.Dispose();
+            Refuse(refusal, remote, detail);
+            return;
+        }
+
         if (Interlocked.Increment(ref _handshakes) > _state.Options.HandshakesMax)
         {
             Interlocked.Decrement(ref _handshakes);

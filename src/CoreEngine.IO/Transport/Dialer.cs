@@ -277,6 +277,11 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         {
             Refuse(refusal, DetailOf(refusal, reply, fault, port), reply.Verdict);
         }
+        else if ((refusal = port.CheckUser(options, out string detail)) != HelloRefusal.None)
+        {
+            // Anyone can listen on a stopped peer's port. Only a socket that has been accepted has an owner.
+            Refuse(refusal, detail);
+        }
 
         return refusal == HelloRefusal.None && Accepts(reply, sent);
     }

@@ -94,6 +94,9 @@ internal enum HelloRefusal : byte
 
     /// <summary>The peer rejected this side's certificate.</summary>
     CredentialsRefused,
+
+    /// <summary>Plaintext on loopback, with another user's process. It is never sent as a verdict.</summary>
+    OtherUser,
 }
 
 internal static class HelloRefusals

@@ -49,6 +49,14 @@ internal static partial class NativeMethods
     /// <summary>Ends both directions and unblocks pending calls.</summary>
     internal static int Shutdown(SafeHandle socket) => Shutdown(socket, ShutdownBoth);
 
+    [LibraryImport("libc", EntryPoint = "socket")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    internal static partial int CreateSocket(int family, int type, int protocol);
+
+    [LibraryImport("libc", EntryPoint = "geteuid")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    internal static partial uint GetEffectiveUser();
+
     [LibraryImport("libc", EntryPoint = "send", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static unsafe partial nint Send(SafeHandle socket, byte* bytes, nuint length, int flags);

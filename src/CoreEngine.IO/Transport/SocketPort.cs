@@ -58,6 +58,10 @@ internal sealed class SocketPort : IDisposable
     /// <summary>The file descriptor, for io_uring. Valid until the port is disposed.</summary>
     internal int Descriptor => (int)_handle.DangerousGetHandle();
 
+    /// <inheritdoc cref="TransportOptions.CheckUser"/>
+    internal HelloRefusal CheckUser(TransportOptions options, out string detail) =>
+        options.CheckUser(_socket, out detail);
+
     /// <summary>Connects and sets the socket options.</summary>
     /// <exception cref="SocketException">The connection attempt failed.</exception>
     internal void Connect(IPEndPoint address, Lane lane)

@@ -16,7 +16,7 @@ internal struct FrameFaultCounts
 [InlineArray(Length)]
 internal struct HelloRefusalCounts
 {
-    internal const int Length = (int)HelloRefusal.CredentialsRefused + 1;
+    internal const int Length = (int)HelloRefusal.OtherUser + 1;
 
     private long _first;
 }

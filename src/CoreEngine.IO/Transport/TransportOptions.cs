@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Net;
+using System.Net.Sockets;
 using System.Threading;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
@@ -142,6 +143,22 @@ internal sealed record TransportOptions
 
     /// <summary>A host name passes here: its addresses are checked each time it is resolved.</summary>
     internal bool Allows(EndPoint address) => address is not IPEndPoint numeric || Allows(numeric.Address);
+
+    /// <summary>Applies <see cref="LocalUserRule"/> unless TLS or a trusted network vouches for the peer.</summary>
+    internal HelloRefusal CheckUser(Socket socket, out string detail)
+    {
+        string? cause = Credentials is null && !TrustedNetwork
+            ? LocalUserRule.Check(socket.LocalEndPoint, socket.RemoteEndPoint)
+            : null;
+        detail = cause is null ? string.Empty : $" ({cause}; run all replicas as one user, or set TransportSecurity, "
+            + "or TrustedNetwork if you trust every user of this machine)";
+        return cause switch
+        {
+            null => HelloRefusal.None,
+            LocalUserRule.Closed => HelloRefusal.Closed,
+            _ => HelloRefusal.OtherUser,
+        };
+    }
 
     private void RequireAllowed(EndPoint address, string what) =>
         Require(Allows(address), $"{what} is {address}, but {LoopbackRule.Explain(LoopbackCause)}");

@@ -208,8 +208,3 @@ public sealed class LockToolTests
     private static int Requests(ServedReplica replica) =>
         ((KeyValueMachine)replica.State.Group.Runtime.Machine).Locks.Requests;
 }
-
-internal sealed class RootFactAttribute : FactAttribute
-{
-    public RootFactAttribute() => Skip = Environment.IsPrivilegedProcess ? null : "only root can change its user";
-}

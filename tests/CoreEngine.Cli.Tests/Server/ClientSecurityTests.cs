@@ -44,6 +44,29 @@ public sealed class ClientSecurityTests : IDisposable
 
     public void Dispose() => _files.Dispose();
 
+    [RootFact]
+    public async Task AnotherUser_NeedsAPassword_UnlessEveryoneIsTrusted()
+    {
+        const string Trusted = """ "remoteClientsInPlaintext": true, """;
+        (string Settings, string Script)[] cases =
+        [
+            ("", "SET a 1 > -DENIED | AUTH default x > -DENIED | HELLO 3 > -DENIED | CE.ADMIN STATUS > -DENIED"),
+            ("", "HELLO 2 AUTH default x > -DENIED"),
+            (Admin, "GET a > -DENIED | AUTH boss > +OK | SET a 1 > +OK | RESET > +RESET | GET a > -DENIED"),
+            (Trusted, "SET a 1 > +OK"),
+        ];
+        foreach ((string settings, string script) in cases)
+        {
+            var security = new ClientSecurity(ReloadingAtOnce(settings), static _ => { });
+            await using ServedReplica replica = await ServedReplica.StartAsync(security: security);
+            using RespWire other = OtherUser.Run(replica.Connect), own = replica.Connect();
+            Assert.Matches(
+                settings == Trusted ? "PONG" : $"user {OtherUser.Id}.*remoteClientsInPlaintext", other.Call("PING"));
+            Run(other, script);
+            Run(own, "SET a 2 > +OK");
+        }
+    }
+
     [Fact]
     public async Task Passwords_SeparateDataFromAdministration_AndAreReloaded()
     {

@@ -76,7 +76,7 @@ internal static class ConfigCommand
         ("databases", "1"),
         ("dir", server.Engine.Options.Directory),
         ("maxclients", server.ConnectionsMax.ToString(CultureInfo.InvariantCulture)),
-        ("maxmemory", server.Memory.DataBytesMax.ToString(CultureInfo.InvariantCulture)),
+        ("maxmemory", server.Memory.ClusterBytesMax.ToString(CultureInfo.InvariantCulture)),
         ("proto-max-bulk-len", KeyValueCommand.ValueBytesMax.ToString(CultureInfo.InvariantCulture)),
         ("save", string.Empty),
     ];

@@ -70,6 +70,7 @@ internal sealed class RespServer : IAsyncDisposable
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
             checks,
+            new PeerCapacities(state.Engine.Host, state.Group, state.Memory).RunAsync(_stopTicking.Token),
             ExpiryTicker.RunAsync(state, _stopTicking.Token),
             LockCommands.ExpireSessionsAsync(state, _stopTicking.Token));
     }

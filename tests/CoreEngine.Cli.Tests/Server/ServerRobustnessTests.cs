@@ -1,7 +1,10 @@
 using System;
 using System.Collections.Concurrent;
+using System.IO;
 using System.Linq;
+using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Server;
@@ -34,6 +37,24 @@ public sealed class ServerRobustnessTests
         using RespWire wire = replica.Connect();
         Assert.StartsWith("-OOM ", Fill(wire), StringComparison.Ordinal);
         Assert.Equal(Large, wire.Call("GET", "key0"));
+        Assert.Equal(":1", wire.Call("DEL", "key0"));
+        Assert.Equal("+OK", wire.Call("SET", "other", Large));
+    }
+
+    [Fact]
+    public async Task A_replica_accepts_only_what_the_smallest_member_can_hold()
+    {
+        using var scratch = new ScratchDirectory();
+        using var cluster = new ServerCluster(scratch.Path, new() { Replicas = 2, SegmentBytes = 16 << 20 });
+        string file = cluster.Replicas[1].ConfigFile;
+        JsonNode small = JsonNode.Parse(await File.ReadAllTextAsync(file))!;
+        small["maxMemoryBytes"] = 2 << 20;
+        await File.WriteAllTextAsync(file, small.ToJsonString());
+        await cluster.StartAsync();
+        _ = await cluster.FindLeaderAsync(TimeSpan.FromMinutes(2), default);
+        using var wire = new RespWire(cluster.Endpoints[0]);
+        await UntilAsync(() => wire.Call("CONFIG", "GET", "maxmemory") == $"[maxmemory {2 << 20}]");
+        Assert.Matches("^-OOM .* replica 2", Fill(wire));
         Assert.Equal(":1", wire.Call("DEL", "key0"));
         Assert.Equal("+OK", wire.Call("SET", "other", Large));
     }

@@ -16,7 +16,7 @@ internal readonly record struct SnapshotTime(ulong Timestamp, StoreRefusal? Refu
 internal sealed class ClockProbes(StoreClient client)
 {
     /// <summary>A commit waits no longer than this after a probe began.</summary>
-    private static readonly TimeSpan HoldMax = TimeSpan.FromMilliseconds(500);
+    internal static readonly TimeSpan HoldMax = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();
     private volatile Task _held = Task.CompletedTask;
@@ -24,6 +24,9 @@ internal sealed class ClockProbes(StoreClient client)
     /// <summary>The last probe outlasted its hold, so a group is down and commits in the others must not wait.
     /// </summary>
     private volatile bool _isSlow;
+
+    /// <summary>The last shared probe, and whether it still waits for the one before it.</summary>
+    private (Task<SnapshotTime>? Probe, bool IsOpen) _shared;
 
     /// <summary>Completes once the probes so far have their timestamps. A commit that waits for it gets a higher one,
     /// so a snapshot does not show what its own caller writes after opening it.</summary>
@@ -42,6 +45,21 @@ internal sealed class ClockProbes(StoreClient client)
         return probe;
     }
 
+    /// <summary>Joins a probe that begins after this call. Its timestamp leaves out the wall clock.</summary>
+    internal Task<SnapshotTime> ShareAsync()
+    {
+        lock (_gate)
+        {
+            if (!_shared.IsOpen)
+            {
+                _shared.IsOpen = true;
+                _shared.Probe = ProbeAfterAsync(_shared.Probe ?? Task.CompletedTask);
+            }
+
+            return _shared.Probe!;
+        }
+    }
+
     internal async Task<SnapshotTime> ProbeAsync(CancellationToken cancellationToken)
     {
         ulong wall = client.Clock.Wall;
@@ -57,6 +75,17 @@ internal sealed class ClockProbes(StoreClient client)
 
         StoreRefusal?[] refusals = await Task.WhenAll(calls).ConfigureAwait(false);
         return new(ulong.Max(wall, client.Clock.Groups), refusals.FirstOrDefault(static it => it is not null));
+    }
+
+    private async Task<SnapshotTime> ProbeAfterAsync(Task earlier)
+    {
+        await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate)
+        {
+            _shared.IsOpen = false;
+        }
+
+        return await ProbeAsync(CancellationToken.None).ConfigureAwait(false) with { Timestamp = client.Clock.Groups };
     }
 
     private async Task HoldAsync(Task probe)

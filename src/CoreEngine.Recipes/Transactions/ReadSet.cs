@@ -48,9 +48,9 @@ internal sealed class ReadSet(StoreClient client)
     }
 
     /// <summary>Returns a page that was just read, or reads it again if it does not fit the earlier reads.</summary>
-    /// <exception cref="StoreException">The read was refused.</exception>
+    /// <exception cref="StoreException">The read was refused, or might miss an earlier commit.</exception>
     internal async ValueTask<ReadPage> ReconcileAsync(
-        StoreCall call, ReadPage page, KeyRange range, int limit, StoreKey[]? keys = null)
+        StoreCall call, ReadPage page, KeyRange range, int limit, StoreKey[]? keys, StartBound? start)
     {
         if (!_isFixed && page.ValidFrom > _to)
         {
@@ -66,7 +66,8 @@ internal sealed class ReadSet(StoreClient client)
             page = await client.ReadAsync(call, range, _from, limit, keys).ConfigureAwait(false);
         }
 
-        if (_isFixed && _to < _floor)
+        if (_isFixed && (_to < _floor
+            || (start is not null && !await start.IsReachedByAsync(_to).ConfigureAwait(false))))
         {
             throw new StoreException(Refusals.Of(StoreStatus.Conflict));
         }

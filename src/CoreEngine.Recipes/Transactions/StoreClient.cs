@@ -118,7 +118,7 @@ internal sealed class StoreClient
             ? new(TransactionResult.Refused(default, refusal))
             : SingleKeyCall.WriteAsync(this, key, hasValue: false, [], cancellationToken);
 
-    internal Transaction Begin(TransactionOptions? options = null, Turn? turn = null)
+    internal Transaction Begin(TransactionOptions? options = null, Turn? turn = null, StartBound? start = null)
     {
         options ??= TransactionOptions.Default;
         string? error = options switch
@@ -129,7 +129,7 @@ internal sealed class StoreClient
             _ => null,
         };
         return error is null
-            ? new Transaction(this, options, turn ?? new Turn(this, Clock.Now))
+            ? new Transaction(this, options, turn ?? new Turn(this, Clock.Now), start ?? new(this))
             : throw new ArgumentException(error, nameof(options));
     }
 
@@ -150,14 +150,15 @@ internal sealed class StoreClient
         }
 
         StoreCall? pauses = null;
-        var turn = new Turn(this, Clock.Now);
+        (var turn, var start) = (new Turn(this, Clock.Now), new StartBound(this));
         try
         {
             for (int attempt = 1; ; attempt++)
             {
                 turn.CanRetry = attempt < options.MaxAttempts;
+                cancellationToken.ThrowIfCancellationRequested();
                 TransactionResult result =
-                    await AttemptAsync(body, options, turn, cancellationToken).ConfigureAwait(false);
+                    await AttemptAsync(body, Begin(options, turn, start), cancellationToken).ConfigureAwait(false);
                 if (result.Outcome != Outcome.Refused || !Refusals.IsTransient(result.Refusal) || !turn.CanRetry)
                 {
                     return result;
@@ -284,11 +285,9 @@ internal sealed class StoreClient
         }
     }
 
-    private async ValueTask<TransactionResult> AttemptAsync(
-        Func<Transaction, ValueTask> body, TransactionOptions options, Turn turn, CancellationToken cancellationToken)
+    private static async ValueTask<TransactionResult> AttemptAsync(
+        Func<Transaction, ValueTask> body, Transaction transaction, CancellationToken cancellationToken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        Transaction transaction = Begin(options, turn);
         try
         {
             await body(transaction).ConfigureAwait(false);
@@ -301,7 +300,7 @@ internal sealed class StoreClient
     }
 
     /// <summary>The commit wait, unless a clock is known to be beyond its bound.</summary>
-    private CommitWait? TrustedWait() =>
+    internal CommitWait? TrustedWait() =>
         CommitWait is { } wait && !wait.IsBeyondBound(Clock.Groups) && !wait.IsDisproved() ? wait : null;
 
     /// <summary>If commits are waited out, this replica's clock has passed all that were acknowledged.</summary>

@@ -23,6 +23,7 @@ public sealed class Transaction
     private readonly StoreClient _client;
     private readonly TransactionOptions _options;
     private readonly ReadSet _reads;
+    private readonly StartBound _start;
     private readonly Dictionary<StoreKey, byte[]?> _writes = [];
     private int _state;
     private long _bytes;
@@ -32,9 +33,9 @@ public sealed class Transaction
     /// <summary>Once a limit is exceeded, the transaction lacks a read or write and must not commit.</summary>
     private StoreRefusal? _tooLarge;
 
-    internal Transaction(StoreClient client, TransactionOptions options, Turn turn)
+    internal Transaction(StoreClient client, TransactionOptions options, Turn turn, StartBound start)
     {
-        (_client, _options, _reads, Turn) = (client, options, new ReadSet(client), turn);
+        (_client, _options, _reads, _start, Turn) = (client, options, new ReadSet(client), start, turn);
         _id = options.Id ?? default;
     }
 
@@ -104,7 +105,7 @@ public sealed class Transaction
             StoreKey[] all = MultiKeyReads.Copy(keys);
             StoreKey[] stored = Array.FindAll(all, key => !_writes.ContainsKey(key));
             StoreCall call = _client.NewCall(cancellationToken);
-            await Turn.WaitToReadAsync(call, stored.Select(KeyRange.Of)).ConfigureAwait(false);
+            await PrepareToReadAsync(call, stored.Select(KeyRange.Of)).ConfigureAwait(false);
             Dictionary<StoreKey, byte[]> found = await _client
                 .ReadManyAsync(stored, _reads.Next, AcceptAsync, cancellationToken).ConfigureAwait(false);
             return Array.ConvertAll(all, key =>
@@ -253,14 +254,29 @@ public sealed class Transaction
     {
         Require(null);
         StoreCall call = _client.NewCall(cancellationToken);
-        await Turn.WaitToReadAsync(call, [range]).ConfigureAwait(false);
+        await PrepareToReadAsync(call, [range]).ConfigureAwait(false);
         ReadPage page = await _client.ReadAsync(call, range, _reads.Next, limit).ConfigureAwait(false);
-        return await _reads.ReconcileAsync(call, page, range, limit).ConfigureAwait(false);
+        return await ReconcileAsync(call, page, range, limit, null).ConfigureAwait(false);
     }
+
+    private ValueTask PrepareToReadAsync(StoreCall call, IEnumerable<KeyRange> ranges)
+    {
+        if (!Turn.CanRetry && _reads.Count == 0)
+        {
+            _start.Request();
+        }
+
+        return Turn.WaitToReadAsync(call, ranges);
+    }
+
+    /// <summary>The store's own read of many keys needs no bound, because it can read them all again.</summary>
+    private ValueTask<ReadPage> ReconcileAsync(
+        StoreCall call, ReadPage page, KeyRange range, int limit, StoreKey[]? keys) =>
+        _reads.ReconcileAsync(call, page, range, limit, keys, IsReadOnly ? null : _start);
 
     private async ValueTask<ReadPage> AcceptAsync(StoreCall call, StoreKey[] keys, ReadPage page)
     {
-        page = await _reads.ReconcileAsync(call, page, MultiKeyReads.CoverOf(keys), 1, keys).ConfigureAwait(false);
+        page = await ReconcileAsync(call, page, MultiKeyReads.CoverOf(keys), 1, keys).ConfigureAwait(false);
         foreach (StoreKey key in keys.Where(page.Range.Contains))
         {
             Record(KeyRange.Of(key), page.ValidTo, 1);

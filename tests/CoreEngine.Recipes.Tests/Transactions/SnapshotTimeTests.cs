@@ -84,4 +84,45 @@ public sealed class SnapshotTimeTests
         IReadOnlyList<byte[]?> values = await reader.Store.GetManyAsync(["a", "t"]);
         Assert.Equal((1, 7), (Number(values[0]), Number(values[1])));
     });
+
+    /// <summary>As above, in a transaction that may run again and in one that may not.</summary>
+    [Fact]
+    public void A_transaction_does_not_go_back_past_an_earlier_commit() => RunUnreplicated(async bank =>
+    {
+        (FakeUser writer, FakeUser reader) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        FakeUser slow = await bank.NewUserAsync();
+        bank.GroupOf("t").ClockOffset = TimeSpan.FromMilliseconds(400);
+        AssertCommitted(await writer.Store.PutAsync("t", Bytes(7)));
+        Transaction single = (await bank.NewUserAsync()).Store.Begin();
+        Assert.Equal(100, Number(await single.GetAsync("a")));
+
+        List<(int, int)> seen = [];
+        AssertCommitted(await reader.Store.RunAsync(async transaction =>
+        {
+            int before = Number(await transaction.GetAsync("a"));
+            AssertCommitted(await slow.Store.PutAsync("a", Bytes(before + 1)));
+            seen.Add((before, Number(await transaction.GetAsync("t"))));
+        }));
+        Assert.Equal([(101, 7)], seen);
+        await AssertThrowsAsync(StoreRefusalCode.Conflict, () => single.GetAsync("t").AsTask());
+    });
+
+    [Fact]
+    public void A_reader_whose_keys_always_change_runs_twice_at_most() => RunCostly(async bank =>
+    {
+        (FakeUser writer, FakeUser reader) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        (int attempts, int sum) = (0, 0);
+        AssertCommitted(await reader.Store.RunAsync(async transaction =>
+        {
+            (attempts, sum) = (attempts + 1, 0);
+            foreach (string account in Accounts)
+            {
+                sum += Number(await transaction.GetAsync(account));
+                await bank.Cluster.DelayAsync(20);
+                AssertCommitted(await writer.Store.RunAsync(TransferAsync));
+            }
+        }));
+        Assert.Equal(300, sum);
+        Assert.InRange(attempts, 1, 2);
+    });
 }

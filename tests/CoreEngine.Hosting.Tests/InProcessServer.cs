@@ -29,6 +29,7 @@ internal sealed class InProcessServer : HttpMessageHandler, IServer
             await application.ProcessRequestAsync(context);
             var response = (Response)features.GetRequiredFeature<IHttpResponseFeature>();
             await Task.WhenAll(response.Starting.Select(static callback => callback()));
+            await Task.WhenAll(response.Completed.Select(static callback => callback()));
             application.DisposeContext(context, null);
         };
         return Task.CompletedTask;
@@ -72,6 +73,11 @@ internal sealed class InProcessServer : HttpMessageHandler, IServer
 
         /// <summary>They run at the end, because nothing is sent before.</summary>
         internal List<Func<Task>> Starting { get; } = [];
+
+        internal List<Func<Task>> Completed { get; } = [];
+
+        public override void OnCompleted(Func<object, Task> callback, object state) =>
+            Completed.Add(() => callback(state));
 
         public override void OnStarting(Func<object, Task> callback, object state) =>
             Starting.Add(() => callback(state));

@@ -56,8 +56,7 @@ internal sealed class ReplicatedOutputCache(HybridStore store, ApplyBarrier barr
         await store.FillAsync(new(key, bytes.WrittenMemory, item, origin, default, validFor)).ConfigureAwait(false);
     }
 
-    /// <summary>The middleware lets a request share a lookup that began before it, and so maybe before the eviction.
-    /// That lookup must find the eviction in its replica.</summary>
+    /// <summary>It also waits for the replicas, because their lookups may have a level that asks no quorum.</summary>
     public async ValueTask EvictByTagAsync(string tag, CancellationToken token)
     {
         await store.ChangeAsync(new(CacheOperation.RemoveTag, NameOf(tag)), default, token).ConfigureAwait(false);

@@ -13,7 +13,14 @@ namespace CoreEngine.Hosting.Caching;
 /// at once. So the state in which a rendering began flows with its request.</remarks>
 internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStore
 {
+    /// <summary>Once it has the store's answer, the middleware stops sharing it without waiting for anything.</summary>
+    private static readonly TimeSpan ReturnMax = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The application's policies run between the check of a response and its storing.</summary>
+    private static readonly TimeSpan PoliciesMax = TimeSpan.FromSeconds(1);
+
     private readonly AsyncLocal<Rendering?> _current = new();
+    private readonly SharedWork _shared = new();
 
     internal IResponseStore Store => store;
 
@@ -48,9 +55,14 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
         }
 
         _current.Value = rendering.IsRequest ? rendering : null;
-        return rendering.Since is { } since
-            ? store.SetAsync(key, value, tags, validFor, since, cancellationToken)
-            : default;
+        HybridMiss? since = rendering.Since;
+        return since is not null ? new(rendering.HoldAsync(StoreAsync, ReturnMax).AsTask()) : default;
+
+        async ValueTask<bool> StoreAsync()
+        {
+            await store.SetAsync(key, value, tags, validFor, since, cancellationToken).ConfigureAwait(false);
+            return true;
+        }
     }
 
     public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
@@ -61,7 +73,18 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
 
     private async ValueTask<byte[]?> FindAsync(string key, Rendering rendering, CancellationToken cancellationToken)
     {
-        HybridLookup lookup = await store.FindAsync(key, cancellationToken).ConfigureAwait(false);
+        if (rendering.Context is { EnableOutputCaching: true, AllowCacheLookup: true })
+        {
+            rendering.Hold = _shared.Begin(rendering.Page);
+        }
+
+        HybridLookup lookup =
+            await rendering.HoldAsync(() => store.FindAsync(key, cancellationToken), ReturnMax).ConfigureAwait(false);
+        if (lookup.Item is null)
+        {
+            rendering.Hold?.End();
+        }
+
         rendering.Since = lookup.Miss;
 
         // A caller that has a hit renders nothing, so its next write does not follow this lookup.
@@ -80,10 +103,23 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
             return;
         }
 
-        // A request that has made no lookup asks in any case, so that the next one begins from a newer state.
-        if (rendering.Key is null || (context.AllowLocking && context.Tags.Count > 0 && rendering.Since is not null))
+        bool isShared = context.AllowLocking && context.Tags.Count > 0 && rendering.Since is not null;
+        if (isShared && context.EnableOutputCaching)
         {
-            HybridMiss? now = await store.CheckAsync([.. context.Tags], cancellationToken).ConfigureAwait(false);
+            SharedWork.Hold hold = rendering.Hold = _shared.Begin(rendering.Page);
+            context.HttpContext.Response.OnCompleted(() =>
+            {
+                hold.End();
+                return Task.CompletedTask;
+            });
+        }
+
+        // A request that has made no lookup asks in any case, so that the next one begins from a newer state.
+        if (rendering.Key is null || isShared)
+        {
+            HybridMiss? now = await rendering
+                .HoldAsync(() => store.CheckAsync([.. context.Tags], cancellationToken), PoliciesMax)
+                .ConfigureAwait(false);
             bool isCurrent = now?.History == rendering.Since?.History && now?.ChangedAt <= rendering.Since?.Position;
             rendering.Since = isCurrent ? rendering.Since : null;
         }
@@ -101,11 +137,16 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
         /// <remarks>It is not an async method, whose caller would not see the rendering.</remarks>
         public ValueTask CacheRequestAsync(OutputCacheContext context, CancellationToken cancellation)
         {
-            Cache._current.Value = new() { IsRequest = true, Since = Cache.Store.Reached };
-            return default;
+            string page = SharedWork.PageOf(context.HttpContext.Request);
+            Cache._current.Value = new() { Context = context, Page = page, Since = Cache.Store.Reached };
+            return new(Cache._shared.WaitAsync(page, cancellation));
         }
 
-        public ValueTask ServeFromCacheAsync(OutputCacheContext context, CancellationToken cancellation) => default;
+        public ValueTask ServeFromCacheAsync(OutputCacheContext context, CancellationToken cancellation)
+        {
+            Cache._current.Value?.Hold?.End();
+            return default;
+        }
 
         public ValueTask ServeResponseAsync(OutputCacheContext context, CancellationToken cancellation) =>
             Cache.CheckAsync(context, CancellationToken.None);
@@ -113,8 +154,15 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
 
     private sealed class Rendering
     {
-        /// <summary>False for a lookup that the application has made itself.</summary>
-        internal bool IsRequest { get; init; }
+        /// <summary>Null for a lookup that the application has made itself.</summary>
+        internal OutputCacheContext? Context { get; init; }
+
+        internal string Page { get; init; } = "";
+
+        internal bool IsRequest => Context is not null;
+
+        /// <summary>Holds back later requests while they could share its lookup, or its checked response.</summary>
+        internal SharedWork.Hold? Hold { get; set; }
 
         /// <summary>The endpoint has returned, so the next write is the middleware's.</summary>
         internal bool IsComplete { get; set; }
@@ -124,5 +172,8 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
 
         /// <summary>A state from before it began. If it is null, the response must not be stored.</summary>
         internal HybridMiss? Since { get; set; }
+
+        internal ValueTask<T> HoldAsync<T>(Func<ValueTask<T>> call, TimeSpan afterwards) =>
+            Hold is { Ended.IsCompleted: false } hold ? hold.KeepAsync(call, afterwards) : call();
     }
 }

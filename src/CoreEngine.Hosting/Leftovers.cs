@@ -13,19 +13,25 @@ namespace CoreEngine.Hosting;
 /// </summary>
 internal static class Leftovers
 {
+    /// <summary>The groups without which this replica's application has run, as after a rollback.</summary>
+    internal static DocumentMarkers AbsencesOf(EngineOptions options) => new(options, "absent-");
+
     internal static async Task HandleAsync(
         Engine engine, ShardedStore[] stores, HostSettings settings, ILogger log, CancellationToken token)
     {
         StoredGroup[][] unopened = await Task.WhenAll(engine.Host.Shards.ToArray()
             .Select(shard => shard.MarkDroppedAsync(IsDropped, token))).ConfigureAwait(false);
+        DocumentMarkers absences = AbsencesOf(engine.Host.Options);
         foreach (var leftover in unopened.SelectMany(groups => groups.Where(IsLeftover)).GroupBy(NameOf))
         {
             if (settings.Delete.Contains(leftover.Key))
             {
                 await Task.WhenAll(leftover.Select(it => engine.DeleteGroupAsync(it.Id, token))).ConfigureAwait(false);
+                leftover.ToList().ForEach(it => absences.Remove(it.Id));
             }
             else
             {
+                leftover.Where(it => it.Name == leftover.Key).ToList().ForEach(it => absences.Add(it.Id));
                 LogLevel level = leftover.Any(IsDropped) ? LogLevel.Warning : LogLevel.Information;
                 log.StoredButNotAdded(level, leftover.Key, settings.Path);
             }

@@ -6,6 +6,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.Documents;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Threading;
@@ -42,15 +43,19 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>The latest attempt to remove an earlier history's entries.</summary>
     private Task _clearing = Task.CompletedTask;
 
+    /// <summary>This replica's application has run without the cache, which has therefore missed its removals.
+    /// </summary>
+    private volatile bool _wasAbsent = machine.Table.Hybrid is not null && AbsencesOf(group).Contains(group.Number);
+
     private static long WallTime => Ambient.UtcNow.ToUnixTimeMilliseconds();
 
     /// <summary>Estimates the timestamp that a command would get now.</summary>
     internal long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
 
-    /// <summary>A restore or a forced recovery has brought back a hybrid cache's entries, whose removals may be lost.
-    /// </summary>
-    internal bool IsOutdated => machine.Table.Hybrid is not null && group.History is var history
-        && group.OldestHistory < history && machine.ClearedIn != history;
+    /// <summary>A hybrid cache may have entries whose removals it has missed, or has lost in a restore or a forced
+    /// recovery.</summary>
+    internal bool IsOutdated => _wasAbsent || (machine.Table.Hybrid is not null && group.History is var history
+        && group.OldestHistory < history && machine.ClearedIn != history);
 
     Task ICacheAccess.WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CacheCall call) =>
         WriteAsync(command, value, call);
@@ -118,6 +123,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         call = call.IsRead ? call : Begin(call);
         Writer writer = _idleWriters.TryDequeue(out Writer? idle) ? idle : new Writer();
         command = command with { Writer = writer.Id, SizeLimit = SizeLimitFor(command, (int)value.Length) };
+        command = command with { SparesSessions = group.FeatureLevel >= FeatureLevels.Secrets };
         try
         {
             if (value.Length > CacheCommand.PartBytes)
@@ -167,6 +173,8 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             {
                 _ = await WriteAsync(new(CacheOperation.RemoveTag, HybridIndex.Wildcard), default, default)
                     .ConfigureAwait(false);
+                AbsencesOf(group).Remove(group.Number);
+                _wasAbsent = false;
             }
         }
     }
@@ -193,7 +201,13 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         bool IsDue(long time) =>
-            (machine.NextDeadline <= time || IsOutdated) && group.Status.Leader == group.Replica;
+            _wasAbsent || ((machine.NextDeadline <= time || IsOutdated) && group.Status.Leader == group.Replica);
+
+        if (machine.Table.Hybrid is null)
+        {
+            // Replicas of 0.6.0 cannot apply a command that spares sessions, and this level excludes them.
+            group.Runtime.Inbox.Post(() => group.Runtime.Driver.RequestLevel(FeatureLevels.Secrets), static _ => { });
+        }
 
         Housekeeping idle = group.Runtime.Context.Shard.Housekeeping!;
         while (await idle.UntilAsync(() => IsDue(long.Max(WallTime, LogTime)), stoppingToken).ConfigureAwait(false))
@@ -214,6 +228,9 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             }
         }
     }
+
+    private static DocumentMarkers AbsencesOf(Group group) =>
+        Leftovers.AbsencesOf(group.Runtime.Context.EngineOptions);
 
     /// <summary>The cache stops growing before other data is refused. The command carries the limit, so all replicas
     /// evict the same entries.</summary>

@@ -26,6 +26,7 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
     internal const int PartBytes = 224 * 1024;
 
     private const byte Version = 1;
+    private const byte SparingVersion = 2;
     private const int HeaderBytes = 53;
     private const ulong DeadlineFlag = 1UL << 63;
     private const int CounterBits = 12;
@@ -53,6 +54,9 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
     /// <summary>Milliseconds, or 0.</summary>
     internal long Sliding { get; init; }
 
+    /// <summary>It evicts by <see cref="CacheTable.VictimAbove"/> instead of by age alone.</summary>
+    internal bool SparesSessions { get; init; }
+
     internal bool HasDeadline => Operation is CacheOperation.Set or CacheOperation.Remove;
 
     internal int ValueOffset => HeaderBytes + (Key.Length * sizeof(char));
@@ -62,15 +66,16 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
 
     /// <summary>The log time at which the caller of a Set or Remove gives up, if the command says so.</summary>
     internal static long? DeadlineOf(ReadOnlySpan<byte> bytes) =>
-        bytes is [Version, (byte)CacheOperation.Set or (byte)CacheOperation.Remove, ..] and { Length: >= HeaderBytes }
-        && ReadUInt64LittleEndian(bytes[13..]) is >= DeadlineFlag and var sequence
+        bytes is [Version or SparingVersion, (byte)CacheOperation.Set or (byte)CacheOperation.Remove, ..]
+        && bytes.Length >= HeaderBytes && ReadUInt64LittleEndian(bytes[13..]) is >= DeadlineFlag and var sequence
             ? (long)((sequence - DeadlineFlag) >> CounterBits)
             : null;
 
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out CacheCommand command)
     {
         command = default;
-        if (bytes.Length < HeaderBytes || bytes[0] != Version || bytes[1] > (byte)CacheOperation.RemoveTag)
+        if (bytes.Length < HeaderBytes
+            || bytes is not [Version or SparingVersion, <= (byte)CacheOperation.RemoveTag, ..])
         {
             return false;
         }
@@ -83,6 +88,7 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
 
         command = new CacheCommand((CacheOperation)bytes[1], CacheKey.ReadText(bytes.Slice(HeaderBytes, keyBytes)))
         {
+            SparesSessions = bytes[0] == SparingVersion,
             Part = bytes[2],
             Writer = ReadUInt64LittleEndian(bytes[5..]),
             Sequence = ReadUInt64LittleEndian(bytes[13..]),
@@ -107,7 +113,7 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
 
     internal void Write(in ReadOnlySequence<byte> value, Span<byte> target)
     {
-        target[0] = Version;
+        target[0] = SparesSessions ? SparingVersion : Version;
         target[1] = (byte)Operation;
         target[2] = Part;
         WriteUInt16LittleEndian(target[3..], (ushort)Key.Length);

@@ -63,6 +63,10 @@ internal sealed record CacheEntry(CacheKey Key, byte[] Value, long Absolute, lon
     /// <summary>Null for a part, and outside a hybrid cache.</summary>
     internal HybridItem? Item { get; init; }
 
+    /// <summary>It has the form in which ASP.NET Core stores a session, so those of every release count.</summary>
+    internal bool IsSession { get; } = Sliding > 0 && Absolute == Never
+        && Key.Text is { Length: 36 } text && (text[8], text[13], text[18], text[23]) is ('-', '-', '-', '-');
+
     internal long Size => SizeOf(Key.Text, Value.Length) + (Item?.Size ?? 0);
 
     internal static long SizeOf(string key, int valueBytes) => OverheadBytes + (key.Length * sizeof(char)) + valueBytes;

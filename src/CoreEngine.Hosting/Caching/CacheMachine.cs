@@ -58,7 +58,7 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
             long? clearedAt = Table.Hybrid?.ClearedAt;
             if (!TryApply(entry.Command, TimeOf(entry.Stamp)))
             {
-                replies.Reply(entry, "not a cache command of version 1"u8);
+                replies.Reply(entry, "not a cache command of version 1 or 2"u8);
             }
 
             if (Table.Hybrid?.ClearedAt != clearedAt)
@@ -112,7 +112,7 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
         Execute(command, bytes[command.ValueOffset..]);
         while (command.Operation is CacheOperation.Set or CacheOperation.Part && Table.Size > sizeLimit)
         {
-            Table.Remove(Table.Oldest!.Key);
+            Table.Remove((command.SparesSessions ? Table.VictimAbove(sizeLimit) : Table.Oldest!).Key);
         }
 
         return true;

@@ -8,10 +8,12 @@ internal sealed class CacheTable(bool isHybrid = false)
     private const int TrimmedCapacityMin = 1024;
 
     private readonly Dictionary<CacheKey, CacheEntry> _byKey = [];
-    private readonly LinkedList<CacheEntry> _byAge = new();
+    private readonly LinkedList<CacheEntry> _sessionsByAge = new();
+    private readonly LinkedList<CacheEntry> _othersByAge = new();
     private readonly DeadlineHeap _byDeadline = new();
 
     private long _order;
+    private long _sessionBytes;
 
     internal HybridIndex? Hybrid { get; } = isHybrid ? new() : null;
 
@@ -19,11 +21,16 @@ internal sealed class CacheTable(bool isHybrid = false)
 
     internal ulong Digest { get; private set; }
 
-    internal CacheEntry? Oldest => _byAge.First?.Value;
+    internal CacheEntry? Oldest => _sessionsByAge.First?.Value is { } session
+        && session.Order < (_othersByAge.First?.Value.Order ?? long.MaxValue) ? session : _othersByAge.First?.Value;
 
     internal CacheEntry? NextToExpire => _byDeadline.Min;
 
     internal CacheEntry? Find(CacheKey key) => _byKey.TryGetValue(key, out CacheEntry? entry) ? entry : null;
+
+    /// <summary>The entry to evict while the size exceeds a limit. Half of the limit is reserved for sessions, and no
+    /// more, because anyone can create them.</summary>
+    internal CacheEntry VictimAbove(long limit) => _sessionBytes > limit / 2 ? Oldest! : _othersByAge.First!.Value;
 
     /// <summary>Copies only references.</summary>
     internal CacheEntry[] Capture() => [.. _byKey.Values];
@@ -35,7 +42,7 @@ internal sealed class CacheTable(bool isHybrid = false)
         Remove(key);
         _order++;
         var entry = new CacheEntry(key, value, absolute, sliding, deadline, _order) { Item = item };
-        entry.AgeNode = _byAge.AddLast(entry);
+        entry.AgeNode = (entry.IsSession ? _sessionsByAge : _othersByAge).AddLast(entry);
         _byKey.Add(key, entry);
         if (deadline != CacheEntry.Never)
         {
@@ -43,6 +50,7 @@ internal sealed class CacheTable(bool isHybrid = false)
         }
 
         Size += entry.Size;
+        _sessionBytes += entry.IsSession ? entry.Size : 0;
         Digest += entry.Hash();
     }
 
@@ -58,13 +66,14 @@ internal sealed class CacheTable(bool isHybrid = false)
             Hybrid!.Remove(key.Text, item);
         }
 
-        _byAge.Remove(entry.AgeNode!);
+        entry.AgeNode!.List!.Remove(entry.AgeNode);
         if (entry.Deadline != CacheEntry.Never)
         {
             _byDeadline.Remove(entry);
         }
 
         Size -= entry.Size;
+        _sessionBytes -= entry.IsSession ? entry.Size : 0;
         Digest -= entry.Hash();
         if (_byKey.Capacity > TrimmedCapacityMin && _byKey.Count < _byKey.Capacity / 8)
         {

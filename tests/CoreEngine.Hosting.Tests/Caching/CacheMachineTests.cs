@@ -49,6 +49,9 @@ public class CacheMachineTests
             Sliding = 1000,
         };
         Assert.Equal(GoldenCommand, Convert.ToHexString(Encode(command, [0xAA, 0xBB])));
+        Assert.Equal(
+            "02" + GoldenCommand[2..],
+            Convert.ToHexString(Encode(command with { SparesSessions = true }, [0xAA, 0xBB])));
         Assert.True(_machine.TryApply(Convert.FromHexString(GoldenCommand), 0x100));
         Assert.Equal(GoldenSnapshot, Convert.ToHexString(await BytesOfAsync(_machine.Capture())));
 
@@ -66,7 +69,7 @@ public class CacheMachineTests
     {
         byte[] valid = Convert.FromHexString(GoldenCommand);
         Assert.DoesNotContain(Enumerable.Range(0, valid.Length - 2), n => _machine.TryApply(valid.AsSpan(0, n), 1));
-        Assert.False(_machine.TryApply([2, .. valid[1..]], 1));
+        Assert.False(_machine.TryApply([3, .. valid[1..]], 1));
         Assert.Equal(0UL, _machine.StateDigest);
         foreach (byte corrupt in new byte[] { 0, 4, 0x7F, 0xFF })
         {

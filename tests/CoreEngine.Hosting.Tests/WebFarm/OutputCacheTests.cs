@@ -3,7 +3,9 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Net;
 using System.Net.Http;
+using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Caching;
 using CoreEngine.Simulation.Engines;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.OutputCaching;
@@ -129,6 +131,64 @@ public sealed class OutputCacheTests
         await StoreOf(hosts[leader]).EvictByTagAsync("page", default).AsTask().Within(TimeSpan.FromSeconds(1.5));
     }
 
+    /// <summary>The store answers late, as a replica does whose reply is on its way to a client.</summary>
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_request_after_an_eviction_shares_no_earlier_lookup_or_rendering(bool isStored)
+    {
+        (string page, int renders) = ("old", 0);
+        var late = new LateStore();
+        await using var hosts = new HostCluster(1, engine => late.Replace(engine.AddOutputCache().Services))
+        {
+            Map = app =>
+            {
+                app.UseOutputCache();
+                app.MapGet("/page", () => $"{page} {++renders}").CacheOutput(static it => it.Tag("page").Expire(Hour));
+            },
+        };
+        await hosts.StartAllAsync();
+        using HttpClient http = hosts.CreateClient(1);
+        await (isStored ? GetAsync("/page") : Task.CompletedTask);
+        await Ambient.Delay(100);
+        late.Delays = isStored ? nameof(late.FindAsync) : nameof(late.SetAsync);
+        Task earlier = GetAsync("/page");
+        await Ambient.Delay(100);
+
+        page = "new";
+        await StoreOf(hosts[1]).EvictByTagAsync("page", default);
+        Assert.Equal(["new 2", "new 2"], await Task.WhenAll(GetAsync("/PAGE"), GetAsync("/page")));
+        await earlier;
+        Assert.Equal("new 2", await GetAsync("/page").Within(TimeSpan.FromMilliseconds(50)));
+
+        Task<string> GetAsync(string path) => http.GetStringAsync(new Uri(path, UriKind.Relative));
+    }
+
+    [SimulatedFact]
+    public async Task The_caches_are_emptied_once_when_a_replica_returns_from_a_release_without_them()
+    {
+        bool hasCaches = true;
+        await using var hosts = new HostCluster(3, engine =>
+            _ = hasCaches ? engine.AddDistributedCache().AddOutputCache() : engine.AddDistributedCache());
+        await hosts.StartAllAsync();
+        await StoreOf(hosts[1]).SetAsync("page", [1], null, Hour, default);
+        await RestartAsync(withCaches: false);
+        await RestartAsync(withCaches: true);
+        await Ambient.Delay(5000);
+        Assert.Null(await StoreOf(hosts[1]).GetAsync("page", default));
+
+        await StoreOf(hosts[1]).SetAsync("page", [2], null, Hour, default);
+        await RestartAsync(withCaches: true);
+        Assert.Equal([2], await StoreOf(hosts[3]).GetAsync("page", default));
+
+        async Task RestartAsync(bool withCaches)
+        {
+            await hosts.StopAsync(3);
+            hasCaches = withCaches;
+            await hosts.StartAllAsync();
+        }
+    }
+
     [SimulatedFact]
     public async Task Responses_expire_and_those_beyond_a_limit_are_not_stored()
     {
@@ -154,4 +214,54 @@ public sealed class OutputCacheTests
 
     private static IOutputCacheStore StoreOf(IServiceProvider services) =>
         services.GetRequiredService<IOutputCacheStore>();
+
+    private sealed class LateStore : IResponseStore
+    {
+        private IResponseStore _store = null!;
+
+        public HybridMiss? Reached => _store.Reached;
+
+        /// <summary>The name of the method whose next call returns late.</summary>
+        internal string? Delays { get; set; }
+
+        public async ValueTask<HybridLookup> FindAsync(string key, CancellationToken token)
+        {
+            HybridLookup lookup = await _store.FindAsync(key, token);
+            await PauseAsync(nameof(FindAsync));
+            return lookup;
+        }
+
+        public ValueTask<HybridMiss?> CheckAsync(string[] tags, CancellationToken token) =>
+            _store.CheckAsync(tags, token);
+
+        public async ValueTask SetAsync(
+            string key, byte[] value, string[] tags, TimeSpan validFor, HybridMiss? since, CancellationToken token)
+        {
+            await _store.SetAsync(key, value, tags, validFor, since, token);
+            await PauseAsync(nameof(SetAsync));
+        }
+
+        public ValueTask EvictByTagAsync(string tag, CancellationToken token) => _store.EvictByTagAsync(tag, token);
+
+        internal void Replace(IServiceCollection services)
+        {
+            ServiceDescriptor real =
+                services.Last(static it => it.IsKeyedService && it.ServiceType == typeof(IOutputCacheStore));
+            _ = services.Remove(real);
+            services.AddKeyedSingleton<IOutputCacheStore>(real.ServiceKey, (all, key) =>
+            {
+                _store = ((SharedOutputCache)real.KeyedImplementationFactory!(all, key)).Store;
+                return new SharedOutputCache(this);
+            });
+        }
+
+        private async Task PauseAsync(string method)
+        {
+            if (Delays == method)
+            {
+                Delays = null;
+                await Ambient.Delay(3000);
+            }
+        }
+    }
 }

@@ -4,6 +4,7 @@ using System.Collections.Immutable;
 using System.IO;
 using System.Linq;
 using System.Text;
+using System.Threading;
 using System.Xml.Linq;
 using CoreEngine.IO;
 using Microsoft.AspNetCore.DataProtection.Infrastructure;
@@ -15,6 +16,15 @@ namespace CoreEngine.Hosting.DataProtection;
 internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, IApplicationDiscriminator
 {
     internal const int MaxElementBytes = 32 * 1024;
+
+    /// <summary>ASP.NET Core's own provider takes as long to notice a revocation. A shorter limit would sign everyone
+    /// out in an outage, which an instance cannot tell from being cut off.</summary>
+    private const long UnconfirmedMsMax = 24 * 60 * 60 * 1000;
+    private const long ConfirmEveryMs = 10 * 60 * 1000;
+
+    /// <summary>When a quorum last confirmed the elements, or else when this instance started.</summary>
+    private long _confirmedAt = Ambient.TickCount;
+    private long _askedAt = Ambient.TickCount;
 
     /// <summary>Replaces the default, the content root, which can differ between instances.</summary>
     public string Discriminator => store.Name;
@@ -70,8 +80,37 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
         : throw new IOException(
             $"This instance has no keys yet, and needs a quorum of group '{store.Name}'. {cause}");
 
+    /// <summary>Returns the elements for protecting and unprotecting. Now and then, one caller confirms them.</summary>
+    /// <exception cref="IOException">There are none, or they may have lacked a revocation for too long.</exception>
+    internal ImmutableList<string> Current()
+    {
+        if (!HasKeys)
+        {
+            return CatchUp();
+        }
+
+        (long now, long askedAt) = (Ambient.TickCount, Volatile.Read(ref _askedAt));
+        bool isOverdue = now - Volatile.Read(ref _confirmedAt) > UnconfirmedMsMax;
+        bool asks = isOverdue
+            || (now - askedAt > ConfirmEveryMs && Interlocked.CompareExchange(ref _askedAt, now, askedAt) == askedAt);
+        return asks && TryCatchUp() is { } cause && isOverdue
+            ? throw new IOException(
+                $"No quorum of group '{store.Name}' has confirmed the keys for a day, so they may lack a revocation. "
+                + $"Restore the quorum, or restart this replica to use its keys for another day. {cause}")
+            : Elements;
+    }
+
     /// <inheritdoc cref="IKeyStore.TryCatchUp"/>
-    internal string? TryCatchUp() => store.TryCatchUp();
+    internal string? TryCatchUp()
+    {
+        string? cause = store.TryCatchUp();
+        if (cause is null)
+        {
+            Volatile.Write(ref _confirmedAt, Ambient.TickCount);
+        }
+
+        return cause;
+    }
 
     /// <summary>Otherwise each request would store another useless key until the revocation's date.</summary>
     private void RequireNotRevoked(XElement key)

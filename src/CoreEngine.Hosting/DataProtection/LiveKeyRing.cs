@@ -34,7 +34,7 @@ internal sealed class LiveKeyRing(
     private IKeyRing Load()
     {
         // Waits here, because the standard provider would make callers wait one after another.
-        Providers providers = ProvidersOf(repository.HasKeys ? repository.Elements : repository.CatchUp());
+        Providers providers = ProvidersOf(repository.Current());
         try
         {
             return (IsPaused(providers) ? ExistingKeys(providers) : null) ?? providers.Standard.GetCurrentKeyRing();

@@ -64,6 +64,30 @@ public sealed class DocumentHistoryTests
     }
 
     [SimulatedFact]
+    public async Task What_a_restore_has_lost_stays_in_the_saved_document_until_it_is_discarded()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document notes = await OpenAsync(cluster);
+        await OrderAsync(_alice, notes, "tea");
+        var idle = LocalDocument.Load(_alice.Save());
+        byte[] backup = await BackUpAsync(cluster);
+        await OrderAsync(_alice, notes, "milk");
+        Commit(_alice, new DocumentChange().Add(_alice.Set("cart"), "rice"));
+        notes = await ReplaceAsync(cluster, backup);
+        Assert.True((await FetchAsync(idle, notes)).HistoryChanged);
+        Assert.Empty(idle.ReplacedContents);
+
+        Assert.True((await FetchAsync(_alice, notes)).HistoryChanged);
+        var loaded = LocalDocument.Load(_alice.Save());
+        Assert.Equal(["rice", "tea"], loaded.View.Read(loaded.Set("cart")));
+        var before = LocalDocument.Load(Assert.Single(loaded.ReplacedContents).Span);
+        Assert.Equal(["milk", "tea"], before.View.Read(before.Set("cart")));
+        Assert.Empty(LocalDocument.Load(loaded.Export(default)).ReplacedContents);
+        loaded.DiscardReplaced();
+        Assert.Empty(LocalDocument.Load(loaded.Save()).ReplacedContents);
+    }
+
+    [SimulatedFact]
     public async Task An_outdated_replica_without_a_majority_does_not_take_a_client_back()
     {
         await using Cluster old = await Cluster.OpenAsync(2, DocumentSteps.QuickClose);

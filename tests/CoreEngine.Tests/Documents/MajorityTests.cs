@@ -100,8 +100,12 @@ public sealed class MajorityTests
         byte[] earlier = client.Version();
         _ = client.Commit(new DocumentChange().Add(client.Set("cart"), "tea")).EnsureSuccess();
         CutOff(cluster, isSilent: false);
-        Assert.Equal(Outcome.LocalOnly, (await carts.ImportAsync(client.ExportPending())).Outcome);
-        Assert.Equal(Outcome.LocalOnly, (await carts.ImportAsync(client.ExportPending())).Outcome);
+        for (int attempt = 0; attempt < 2; attempt++)
+        {
+            DocumentReceipt receipt = await carts.ImportAsync(client.ExportPending(), null, DeltaOptions.CountLocally);
+            Assert.Equal(Outcome.LocalOnly, receipt.Outcome);
+        }
+
         Assert.Equal(RefusalCode.NoQuorum, (await carts.ExportAsync(client.Version())).Refusal.Code);
 
         // The client could import each of these too, directly or through another client.

@@ -4,6 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
 using Xunit;
+using static CoreEngine.Tests.Documents.DeltaExchangeTests;
 using static CoreEngine.Tests.Documents.LocalDocumentTests;
 
 namespace CoreEngine.Tests.Documents;
@@ -34,7 +35,7 @@ public sealed class RepeatedImportTests
     }
 
     [SimulatedFact]
-    public async Task A_cut_off_replica_does_not_wait_to_catch_up()
+    public async Task A_cut_off_replica_refuses_an_import_at_once_unless_one_copy_is_enough()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, DocumentSteps.QuickClose);
         Document cart = (await DocumentSteps.OpenAsync(cluster, 3, default))[0];
@@ -42,7 +43,45 @@ public sealed class RepeatedImportTests
         var client = new LocalDocument("carts");
         Commit(client, new DocumentChange().Add(client.Set("cart"), "tea"));
         long started = Ambient.TickCount;
-        Assert.Equal(Outcome.LocalOnly, (await cart.ImportAsync(client.ExportPending())).Outcome);
+        DocumentReceipt receipt = await cart.ImportAsync(client.ExportPending());
+        Assert.Equal((Outcome.Refused, RefusalCode.NoQuorum), (receipt.Outcome, receipt.Refusal.Code));
         Assert.InRange(Ambient.TickCount - started, 0, 2000);
+        Assert.Empty((await cart.Set("cart").ReadAsync()).Value!);
+        Assert.Equal(Outcome.Acknowledged, (await cart.ImportAsync(client.ExportPending(), copies: 1)).Outcome);
+    }
+
+    /// <summary>The second client retries before or after it has the first one's retry, from either source.</summary>
+    [SimulatedTheory]
+    [InlineData("")]
+    [InlineData("client")]
+    [InlineData("replica")]
+    public async Task A_refused_change_that_two_clients_retry_is_applied_once(string informedBy)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
+        var one = new LocalDocument("cart");
+        Commit(one, new DocumentChange().Add(one.Counter("n"), 5));
+
+        // The first retry is refused as well.
+        for (int round = 0; round < 2; round++)
+        {
+            _ = (await cart.Counter("n").AddAsync(long.MaxValue)).EnsureSuccess();
+            _ = await cart.ImportAsync(one.ExportPending());
+            _ = (await cart.Counter("n").AddAsync(-long.MaxValue)).EnsureSuccess();
+            Assert.Equal(1, one.Import((await cart.ExportAsync(one.Version())).Value).RefusedChanges);
+            Assert.True(round > 0 || one.RetryRefused(0).IsApplied);
+        }
+
+        var other = LocalDocument.Load(one.Save());
+        Commit(one, new DocumentChange().Add(one.Counter("n"), 100));
+        Assert.True(one.RetryRefused(0).IsApplied);
+        Assert.True(informedBy != "client" || other.Import(one.Export(other.Version())).IsApplied);
+        await SyncAsync(one, cart);
+        await (informedBy == "replica" ? SyncAsync(other, cart) : Task.CompletedTask);
+        await Ambient.Delay(10);
+        Assert.True(other.RetryRefused(0).IsApplied);
+        await SyncAsync(other, cart);
+        Assert.Equal(105, (await cart.Counter("n").ReadAsync()).Value);
+        Assert.Equal((105, 0), (other.View.Read(other.Counter("n")), other.RefusedChanges.Count));
     }
 }

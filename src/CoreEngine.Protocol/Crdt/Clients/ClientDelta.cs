@@ -6,7 +6,8 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Clients;
 
 /// <summary>The bytes that clients and replicas exchange, validated: <c>varint count, count x change | state delta</c>
-/// in a <see cref="DeltaEnvelope"/>. A saved document goes on with <c>(u8 refusal code, change)...</c>.</summary>
+/// in a <see cref="DeltaEnvelope"/>. A saved document goes on with <c>(u8 refusal code, change)...</c> and
+/// <c>(0, replaced document)...</c>.</summary>
 /// <param name="Changes">Unconfirmed changes, in the order of their IDs.</param>
 /// <param name="State">Null if it was not asked for.</param>
 internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Changes, StateDelta? State)
@@ -19,6 +20,9 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
 
     /// <summary>The refused changes of a saved document.</summary>
     internal List<(RefusalCode Code, ClientChange Change)> Refused { get; } = [];
+
+    /// <inheritdoc cref="ClientState.Replaced"/>
+    internal List<byte[]> Replaced { get; } = [];
 
     /// <summary>Writes everything up to the state delta.</summary>
     internal static ByteBuffer Begin(DeltaSubject subject, List<ClientChange> changes)
@@ -35,11 +39,13 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
 
     /// <summary>Reads a delta.</summary>
     /// <param name="atReplica">A replica takes no state from a client, and skips that part.</param>
-    internal static Refusal Parse(ReadOnlySpan<byte> bytes, bool atReplica, out ClientDelta? delta)
+    /// <param name="isSaved">Whatever a client could save, it can load.</param>
+    internal static Refusal Parse(
+        ReadOnlySpan<byte> bytes, bool atReplica, out ClientDelta? delta, bool isSaved = false)
     {
         delta = null;
         int limit = atReplica ? ReplicaBytesMax : BytesMax;
-        if (bytes.Length > limit)
+        if (bytes.Length > limit && !isSaved)
         {
             return new Refusal(RefusalCode.DeltaTooLarge, (ulong)bytes.Length, (ulong)limit);
         }
@@ -129,6 +135,12 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
     {
         while (source.TryByte(out byte code))
         {
+            if (code == 0 && source.TryBytes(int.MaxValue, out ReadOnlySpan<byte> replaced))
+            {
+                Replaced.Add(replaced.ToArray());
+                continue;
+            }
+
             if (code == 0 || !Enum.IsDefined((RefusalCode)code) || ReadChange(ref source) is not { } change)
             {
                 return false;

@@ -58,6 +58,10 @@ internal sealed class ClientState
     /// <summary>Changes that were pending here until a replica refused them, oldest first.</summary>
     internal List<(RefusalCode Code, ClientChange Change)> Refused { get; } = [];
 
+    /// <summary>The confirmed entries before each change of history that lost some, as saved documents, oldest first.
+    /// </summary>
+    internal List<byte[]> Replaced { get; } = [];
+
     /// <summary>If the last import changed the history, the pending changes that may now have another effect.</summary>
     internal int? AffectedChanges { get; private set; }
 
@@ -90,7 +94,7 @@ internal sealed class ClientState
 
         if (change is null || !FitsAtAReplica(change))
         {
-            return PushSteps(id, _basis, _recorder.Breaks);
+            return PushSteps(id, _heads, _basis, _recorder.Breaks);
         }
 
         if (!HasRoomFor([change]))
@@ -102,7 +106,9 @@ internal sealed class ClientState
         return OperationRefusal.None;
     }
 
-    /// <summary>Makes a refused change pending again, under a new ID.</summary>
+    /// <summary>Makes a refused change pending again, unless another client's retry of it has arrived.</summary>
+    /// <remarks>Every client derives the same ID, so the ledger admits one retry. That ID has the refused change's
+    /// timestamp. If the ledger has forgotten that time, the retry is a new change of this client.</remarks>
     internal OperationRefusal Retry(int index, bool skipsOrdered, long wallNs)
     {
         (RefusalCode code, ClientChange change) = Refused[index];
@@ -116,14 +122,25 @@ internal sealed class ClientState
         }
 
         Refused.RemoveAt(index);
-        var id = new ChangeId(_writer, new HybridClock(ulong.Max(_clock, change.Id.Timestamp)).Next(wallNs));
-        OperationRefusal refusal = PushSteps(id, ClientChange.BasisOf([change]), []);
+        ChangeId id = RetryIdOf(change.Id, isWhole: _steps.Length == change.Steps.Length);
+        ChangeStatus status = StatusIn(State.Store, id);
+        if (status == ChangeStatus.Applied)
+        {
+            return OperationRefusal.None;
+        }
+
+        bool isExpired = status == ChangeStatus.Expired;
+        id = isExpired ? new ChangeId(_writer, new HybridClock(ulong.Max(_clock, id.Timestamp)).Next(wallNs)) : id;
+        List<ClientChange> later = _pending.PopAfter(id);
+        OperationRefusal refusal = PushSteps(id, isExpired ? _heads : [], ClientChange.BasisOf([change]), []);
+        later.Reverse();
+        later.ForEach(Push);
         Refused.InsertRange(index, refusal == OperationRefusal.None ? [] : [(code, change)]);
         return refusal;
     }
 
     /// <summary>A delta with all that another client lacks.</summary>
-    internal byte[] Export(ClientVersion since, bool withRefused = false)
+    internal byte[] Export(ClientVersion since, bool isSaved = false)
     {
         // Changes are sorted by time, so the search ends at the last one that it has of each writer.
         (var changes, ulong oldest) = (new List<ClientChange>(), ulong.MaxValue);
@@ -150,10 +167,16 @@ internal sealed class ClientState
             _ = _pending.Push(undone[i]);
         }
 
-        foreach ((RefusalCode code, ClientChange change) in withRefused ? Refused : [])
+        foreach ((RefusalCode code, ClientChange change) in isSaved ? Refused : [])
         {
             target.Byte((byte)code);
             target.Bytes(change.Bytes);
+        }
+
+        foreach (byte[] replaced in isSaved ? Replaced : [])
+        {
+            target.Byte((byte)RefusalCode.None);
+            target.Bytes(replaced);
         }
 
         return DeltaEnvelope.End(target);
@@ -212,6 +235,21 @@ internal sealed class ClientState
     private static ChangeStatus StatusIn(DotStore store, ChangeId id) =>
         ClientLedger.StatusOf(store, ClientLedger.Find(store, 0), id);
 
+    /// <summary>The ID of a change's first retry that no replica is known to have refused.</summary>
+    private ChangeId RetryIdOf(ChangeId id, bool isWhole)
+    {
+        do
+        {
+            id = id with { Writer = StateHash.Mix(id.Writer, (id.Timestamp << 1) | (isWhole ? 0UL : 1)) | 1 };
+        }
+        while (RefusalOf(id) != RefusalCode.None);
+        return id;
+    }
+
+    private RefusalCode RefusalOf(ChangeId id) => StatusIn(State.Store, id) == ChangeStatus.Applied
+        ? ClientLedger.RefusalOf(State.Store, ClientLedger.Find(State.Store, 0), id)
+        : RefusalCode.None;
+
     private bool HasRoomFor(List<ClientChange> changes)
     {
         long bytes = _pending.Bytes;
@@ -221,15 +259,16 @@ internal sealed class ClientState
     }
 
     /// <summary>Pushes <see cref="_steps"/> as a chain of changes, or none if one of them cannot be applied.</summary>
-    private OperationRefusal PushSteps(ChangeId id, VersionVector basis, List<int> breaks)
+    private OperationRefusal PushSteps(ChangeId id, HashSet<ChangeId> parents, VersionVector basis, List<int> breaks)
     {
+        ChangeId last = _pending.Count == 0 ? default : _pending[^1].Id;
         (List<ClientChange> parts, OperationRefusal refusal) = ([], OperationRefusal.None);
         for (int i = 0; i <= breaks.Count && refusal == OperationRefusal.None; i++)
         {
             _mutation.HasReset = false;
             Range range = (i == 0 ? 0 : breaks[i - 1])..(i == breaks.Count ? _steps.Length : breaks[i]);
             var part = ClientChange.Parse(
-                ClientChange.Encode(id, i == 0 ? _heads : [parts[^1].Id], basis, _steps.Written[range]));
+                ClientChange.Encode(id, i == 0 ? parents : [parts[^1].Id], basis, _steps.Written[range]));
 
             // A replica might refuse an ordered part after it has applied the others.
             refusal = part is null || (part.NeedsOrder && breaks.Count > 0) ? OperationRefusal.TooLarge
@@ -243,7 +282,7 @@ internal sealed class ClientState
             id = id with { Timestamp = id.Timestamp + 1 };
         }
 
-        _ = _pending.PopAfter(new ChangeId(ulong.MaxValue, _clock));
+        _ = _pending.PopAfter(last);
         (refusal == OperationRefusal.None ? parts : []).ForEach(Push);
         return refusal;
     }
@@ -269,6 +308,11 @@ internal sealed class ClientState
     {
         List<ClientChange> changes = _pending.PopAfter(default);
         var history = new HistoryChange(State.Store, confirmed);
+        if (history.LosesEntries)
+        {
+            Replaced.Add(Export(new ClientVersion()));
+        }
+
         int affected = 0;
         for (int i = 0; i < changes.Count; i++)
         {
@@ -337,19 +381,13 @@ internal sealed class ClientState
     private void Settle(List<ClientChange> changes)
     {
         DependentMoves? moves = null;
-        foreach (ClientChange change in changes.FindAll(change => RefusalOf(change) != RefusalCode.None))
+        foreach (ClientChange change in changes.FindAll(change => RefusalOf(change.Id) != RefusalCode.None))
         {
-            moves ??= new(changes.FindAll(other => RefusalOf(other) == RefusalCode.None));
-            Refused.Add((RefusalOf(change), moves.AppendTo(change)));
+            moves ??= new(changes.FindAll(other => RefusalOf(other.Id) == RefusalCode.None));
+            Refused.Add((RefusalOf(change.Id), moves.AppendTo(change)));
         }
 
-        _ = changes.RemoveAll(IsSettled);
-
-        bool IsSettled(ClientChange change) => StatusIn(State.Store, change.Id) == ChangeStatus.Applied;
-
-        RefusalCode RefusalOf(ClientChange change) => IsSettled(change)
-            ? ClientLedger.RefusalOf(State.Store, ClientLedger.Find(State.Store, 0), change.Id)
-            : RefusalCode.None;
+        _ = changes.RemoveAll(change => StatusIn(State.Store, change.Id) == ChangeStatus.Applied);
     }
 
     private void Push(ClientChange change)

@@ -33,6 +33,9 @@ internal sealed class HistoryChange
         _altered = [.. lost.ConvertAll(slot => before[slot].Object)];
     }
 
+    /// <summary>Whether the old state shows something that the new one lacks. The ledger shows nothing.</summary>
+    internal bool LosesEntries => _altered.Count > (_altered.Contains(ClientLedger.Find(_before, 0)) ? 1 : 0);
+
     /// <summary>Leaves out whatever could affect an entry that the change's writer never saw.</summary>
     /// <param name="isExact">False if the change referred to something that the new history lacks.</param>
     internal ClientChange Carry(ClientChange change, out bool isExact)

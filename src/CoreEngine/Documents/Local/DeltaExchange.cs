@@ -122,7 +122,10 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         WaitResult caughtUp = copies > 1 && delta.Changes.Count > 0
             ? await document.Replication.Waits.CatchUpAsync(cancellationToken).ConfigureAwait(false)
             : default;
-        if (caughtUp.Refusal.Code is not (RefusalCode.None or RefusalCode.NoQuorum))
+        bool needsNoMajority =
+            copies <= document.Replication.Members / 2 || _options.HasFlag(DeltaOptions.CountLocally);
+        if (caughtUp.Refusal.Code != RefusalCode.None
+            && !(needsNoMajority && caughtUp.Refusal.Code == RefusalCode.NoQuorum))
         {
             return Refused(caughtUp.Refusal);
         }

@@ -52,6 +52,12 @@ public sealed class LocalDocument
     /// effect, and is kept and saved until <see cref="RetryRefused"/> or <see cref="DiscardRefused"/>.</summary>
     public IReadOnlyList<Refusal> RefusedChanges => _client.Refused.ConvertAll(static one => new Refusal(one.Code));
 
+    /// <summary>What this document had confirmed before each import with <see cref="LocalResult.HistoryChanged"/> that
+    /// removed some of it, oldest first. Pass one to <see cref="Load"/> to read it. They are kept and saved until
+    /// <see cref="DiscardReplaced"/>.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>> ReplacedContents =>
+        _client.Replaced.ConvertAll(static bytes => (ReadOnlyMemory<byte>)bytes);
+
     /// <summary>The clock that timestamps changes. The default is the system clock.</summary>
     public TimeProvider Clock { get; set; } = Ambient.Time;
 
@@ -74,10 +80,11 @@ public sealed class LocalDocument
     /// <exception cref="InvalidDataException">The bytes are truncated, corrupt or only part of a document.</exception>
     public static LocalDocument Load(ReadOnlySpan<byte> saved, IEnumerable<IObjectType>? types = null)
     {
-        Refusal refusal = ClientDelta.Parse(saved, atReplica: false, out ClientDelta? delta);
+        Refusal refusal = ClientDelta.Parse(saved, atReplica: false, out ClientDelta? delta, isSaved: true);
         LocalDocument? document = delta is null ? null : new LocalDocument(delta.Subject.Name, types);
         refusal = document?._client.Import(delta!, out _) ?? refusal;
         document?._client.Refused.AddRange(delta!.Refused);
+        document?._client.Replaced.AddRange(delta!.Replaced);
         return refusal.Code == RefusalCode.None
             ? document!
             : throw new InvalidDataException($"The bytes are not a whole saved document ({refusal}).");
@@ -176,14 +183,14 @@ public sealed class LocalDocument
             new Refusal(since is null ? RefusalCode.DeltaInvalid : RefusalCode.DeltaForeign).ToString());
     }
 
-    /// <summary>Flushes all editors, and returns the whole document with its pending and refused changes, for
-    /// <see cref="Load"/>.</summary>
+    /// <summary>Flushes all editors, and returns the whole document with its pending and refused changes and its
+    /// <see cref="ReplacedContents"/>, for <see cref="Load"/>.</summary>
     /// <exception cref="InvalidOperationException">An editor's edits exceed the limit of pending changes, and its
     /// <see cref="LocalTextEditor.Flush"/> has not reported that.</exception>
     public byte[] Save()
     {
         Array.ForEach([.. Unflushed], static editor => editor.FlushToSave());
-        return _client.Export(new ClientVersion(), withRefused: true);
+        return _client.Export(new ClientVersion(), isSaved: true);
     }
 
     /// <summary>Merges a delta from a replica or another client, entirely or not at all. Repeating it is harmless.
@@ -204,7 +211,8 @@ public sealed class LocalDocument
         };
     }
 
-    /// <summary>Makes one of <see cref="RefusedChanges"/> pending again. If that is refused, it stays there.</summary>
+    /// <summary>Makes one of <see cref="RefusedChanges"/> pending again. If that is refused, it stays there. It
+    /// goes before the pending changes that were made after it, and applies once if several clients retry it.</summary>
     /// <param name="index">Its position in the list.</param>
     /// <param name="skipOrdered">Leaves out its additions to counters and operations of custom types.</param>
     /// <exception cref="ArgumentOutOfRangeException">There is no such change.</exception>
@@ -216,6 +224,9 @@ public sealed class LocalDocument
     /// <summary>Forgets the change at an index of <see cref="RefusedChanges"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">There is no such change.</exception>
     public void DiscardRefused(int index) => _client.Refused.RemoveAt(index);
+
+    /// <summary>Forgets all <see cref="ReplacedContents"/>.</summary>
+    public void DiscardReplaced() => _client.Replaced.Clear();
 
     /// <summary>Undoes all pending changes. Those that a replica or another client has imported can come back.
     /// </summary>

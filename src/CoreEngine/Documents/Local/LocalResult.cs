@@ -24,8 +24,8 @@ public readonly record struct LocalResult(Refusal Refusal, long Result = 0)
     }
 
     /// <summary>Whether an import replaced the document with that of a cluster that was restored, formatted again or
-    /// force-recovered. Changes that had been confirmed may be gone. Pending ones are kept, and must be sent again.
-    /// </summary>
+    /// force-recovered. Confirmed changes that are gone remain in <see cref="LocalDocument.ReplacedContents"/>.
+    /// Pending ones are kept, and must be sent again.</summary>
     public bool HistoryChanged { get; init; }
 
     /// <summary>After <see cref="HistoryChanged"/>, how many pending changes referred to something that is gone. They

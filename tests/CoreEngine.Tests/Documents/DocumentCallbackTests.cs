@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Simulation.Engines;
 using CoreEngine.Tests.Support;
 using Xunit;
 using static CoreEngine.Tests.Documents.DocumentSteps;
@@ -47,6 +48,28 @@ public sealed class DocumentCallbackTests
         _type.OnCall = () => ArgumentOutOfRangeException.ThrowIfEqual(++calls, 2);
         var error = await Assert.ThrowsAsync<EngineOpenException>(() => Restart(cluster));
         Assert.Contains("originally succeeded", error.Message, StringComparison.Ordinal);
+
+        d = await Restart(cluster);
+        Assert.Equal([2], (await d.Object(_type, "t").ReadAsync()).Value!);
+    }
+
+    [SimulatedFact]
+    public async Task An_exception_on_replay_does_not_drop_the_last_acknowledged_change_before_a_crash()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1, static options =>
+        {
+            _ = VirtualEnvironment.Current.VolumeAt(options.Directory);
+            return QuickClose(options);
+        });
+        Document d = await Open(cluster);
+        _ = (await d.Object(_type, "t").DoAsync(0)).EnsureSuccess();
+        _ = (await d.Object(_type, "t").DoAsync(0)).EnsureSuccess();
+        await VirtualEnvironment.Current.CrashAsync(
+            cluster.Directory(1), cluster.Address(1), cutsPower: false, () => cluster.StopAsync(1));
+        int calls = 0;
+        _type.OnCall = () => ArgumentOutOfRangeException.ThrowIfEqual(++calls, 2);
+        await cluster.StartAsync(1);
+        _ = await Assert.ThrowsAsync<EngineOpenException>(() => Open(cluster));
 
         d = await Restart(cluster);
         Assert.Equal([2], (await d.Object(_type, "t").ReadAsync()).Value!);

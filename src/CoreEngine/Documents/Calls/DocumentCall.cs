@@ -26,6 +26,9 @@ internal enum ChangeEffect : byte
 /// <summary>The pooled command and reply buffers of one change in flight.</summary>
 internal sealed class DocumentCall
 {
+    /// <summary>In the byte of the effect: the change has run a custom type.</summary>
+    internal const int TypeFlag = 0x80;
+
     private const int ReplyBytes = 64;
 
     /// <summary>A returned call keeps a large buffer only while the pool holds fewer calls than this.</summary>
@@ -42,7 +45,10 @@ internal sealed class DocumentCall
     internal Memory<byte> Reply => _reply;
 
     /// <summary>Valid once the change is applied.</summary>
-    internal ChangeEffect Effect => (ChangeEffect)_reply[DocumentMachine.ReplyHeadBytes];
+    internal ChangeEffect Effect => (ChangeEffect)(_reply[DocumentMachine.ReplyHeadBytes] & ~TypeFlag);
+
+    /// <inheritdoc cref="Effect"/>
+    internal bool HasRunType => (_reply[DocumentMachine.ReplyHeadBytes] & TypeFlag) != 0;
 
     internal static DocumentCall Rent() => CallPool<DocumentCall>.Take() ?? new DocumentCall();
 

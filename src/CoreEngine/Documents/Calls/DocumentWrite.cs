@@ -28,6 +28,7 @@ internal readonly struct DocumentWrite(
     {
         DocumentReceipt made = call.ToReceipt(document, first);
         bool threw = first.Outcome == Outcome.Committed && call.Effect == ChangeEffect.TypeThrew;
+        bool hasRunType = made.Outcome == Outcome.Acknowledged && call.HasRunType;
 
         // The lease may have ended while the process or its disk was paused.
         bool isPromised = document.Rights.AllowedUntilNow(DocumentLog.OperationsOf(call.Command.Written));
@@ -43,6 +44,7 @@ internal readonly struct DocumentWrite(
         }
 
         return threw ? SnapshotAsync(made, first.Coordinate.Index)
+            : hasRunType ? RecordSuccessAsync(made, first.Coordinate.Index)
             : copies > 1 && made.Outcome == Outcome.Acknowledged ? AwaitCopiesAsync(made)
             : new ValueTask<DocumentReceipt>(made);
     }
@@ -77,6 +79,21 @@ internal readonly struct DocumentWrite(
         }
 
         return snapshot.IsTaken ? made : made with { Outcome = Outcome.Unknown };
+    }
+
+    /// <summary>A custom type might throw on replay, and without this record the change would then count as refused.
+    /// The peers receive the change meanwhile.</summary>
+    private async ValueTask<DocumentReceipt> RecordSuccessAsync(DocumentReceipt made, ulong index)
+    {
+        Receipt recorded = await log.ProposeAsync(
+            TypeReplayGuard.Write(stackalloc byte[TypeReplayGuard.RecordBytes], index, index),
+            Durability.QuorumDurable,
+            default,
+            cancellationToken).ConfigureAwait(false);
+        return recorded.Outcome != Outcome.Committed
+            ? made with { Outcome = Outcome.Unknown, Refusal = recorded.Refusal }
+            : copies > 1 ? await AwaitCopiesAsync(made).ConfigureAwait(false)
+            : made;
     }
 
     private ValueTask<DocumentReceipt> AwaitCopiesAsync(in DocumentReceipt made) =>

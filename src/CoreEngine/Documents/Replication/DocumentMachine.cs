@@ -154,7 +154,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             ulong before = State.Vector[State.Actor];
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
             Directory?.AfterCommand();
-            bool threw = ReplayGuard.Observe(State.Types, entry.Index, isReplay: Moved is null);
+            (bool ran, bool threw) = ReplayGuard.Observe(State.Types, entry.Index, isReplay: Moved is null);
             Volatile.Write(ref _latestTimestamp, ulong.Max(entry.Stamp, State.MaxTimestamp));
             bool isChange = kind is DocumentCommand.Operations or DocumentCommand.TimedOperations;
             if (isChange && _reply.Written[0] == (byte)OperationRefusal.TypeMissing)
@@ -166,7 +166,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
             if (isChange && replies.IsWanted)
             {
-                Shorten(entry.Command, threw ? ChangeEffect.TypeThrew : EffectSince(before));
+                Shorten(entry.Command, threw ? ChangeEffect.TypeThrew : EffectSince(before), ran);
                 replies.Reply(entry, _reply.Written);
             }
         }
@@ -265,12 +265,12 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     }
 
     /// <summary>Reduces a change's results to the first and the sum, so that the reply has a bounded size.</summary>
-    private void Shorten(ReadOnlySpan<byte> command, ChangeEffect effect)
+    private void Shorten(ReadOnlySpan<byte> command, ChangeEffect effect, bool hasRunType)
     {
         (long first, long sum) = ChangeResults.Summarize(
             DocumentLog.OperationsOf(command), _reply.Written[ReplyHeadBytes..]);
         _reply.Truncate(ReplyHeadBytes);
-        _reply.Byte((byte)effect);
+        _reply.Byte((byte)((int)effect | (hasRunType ? DocumentCall.TypeFlag : 0)));
         _reply.Varint(Varint.ZigZag(first));
         _reply.Varint(Varint.ZigZag(sum));
     }

@@ -9,11 +9,12 @@ namespace CoreEngine.Documents;
 /// <summary>Detects a custom type that throws during log replay for an operation that originally succeeded.</summary>
 /// <remarks>
 /// An exception counts as a refusal, so replay would silently drop an acknowledged change. The guard logs the ranges
-/// in which no type threw and fails the replay if it disagrees. Shard thread only.
+/// in which no type threw and fails the replay if it disagrees. A writer logs its own entry's range before it
+/// acknowledges the change. Shard thread only.
 /// </remarks>
 internal sealed class TypeReplayGuard
 {
-    private const int RecordBytes = 1 + (2 * sizeof(ulong));
+    internal const int RecordBytes = 1 + (2 * sizeof(ulong));
 
     /// <summary>The minimum time between records, so that they do not double the number of disk writes.</summary>
     private const long PeriodNs = 100_000_000;
@@ -30,11 +31,20 @@ internal sealed class TypeReplayGuard
     /// <summary>A type has thrown during replay, and a later record may still contradict that.</summary>
     internal bool HasUnverifiedFailures => _replayFailures.Count > 0;
 
-    /// <summary>Call after each applied entry.</summary>
-    /// <returns>Whether a custom type threw.</returns>
-    internal bool Observe(ObjectTypes types, ulong index, bool isReplay)
+    /// <summary>Any thread: writes the record that no type threw in a range of the log.</summary>
+    internal static Span<byte> Write(Span<byte> record, ulong first, ulong last)
     {
-        bool threw = types.Failures != _counted.Failures;
+        record[0] = (byte)DocumentCommand.TypesSucceeded;
+        BinaryPrimitives.WriteUInt64LittleEndian(record[1..], first);
+        BinaryPrimitives.WriteUInt64LittleEndian(record[(1 + sizeof(ulong))..], last);
+        return record;
+    }
+
+    /// <summary>Call after each applied entry.</summary>
+    /// <returns>Whether a custom type ran, and whether one threw.</returns>
+    internal (bool Ran, bool Threw) Observe(ObjectTypes types, ulong index, bool isReplay)
+    {
+        (bool ran, bool threw) = (types.Calls != _counted.Calls, types.Failures != _counted.Failures);
         if (threw)
         {
             // The snapshot that follows an exception covers the unrecorded range.
@@ -44,13 +54,13 @@ internal sealed class TypeReplayGuard
                 _replayFailures.Add((index, types.Thrown!));
             }
         }
-        else if (types.Calls != _counted.Calls && !isReplay)
+        else if (ran && !isReplay)
         {
             (_first, _last) = (_first == 0 ? index : _first, index);
         }
 
         _counted = (types.Calls, types.Failures);
-        return threw;
+        return (ran, threw);
     }
 
     /// <summary>Logs the pending range if it is due or the engine is closing.</summary>
@@ -61,11 +71,7 @@ internal sealed class TypeReplayGuard
             return;
         }
 
-        Span<byte> record = stackalloc byte[RecordBytes];
-        record[0] = (byte)DocumentCommand.TypesSucceeded;
-        BinaryPrimitives.WriteUInt64LittleEndian(record[1..], _first);
-        BinaryPrimitives.WriteUInt64LittleEndian(record[(1 + sizeof(ulong))..], _last);
-        _first = document.TryPropose(record) ? 0 : _first;
+        _first = document.TryPropose(Write(stackalloc byte[RecordBytes], _first, _last)) ? 0 : _first;
         _nextNs = document.Loop.Shard.Now + PeriodNs;
     }
 
@@ -74,11 +80,9 @@ internal sealed class TypeReplayGuard
     {
         ulong first = BinaryPrimitives.ReadUInt64LittleEndian(record[1..]);
         ulong last = BinaryPrimitives.ReadUInt64LittleEndian(record[(1 + sizeof(ulong))..]);
-        int verified = 0;
-        for (; verified < _replayFailures.Count && _replayFailures[verified].Index <= last; verified++)
+        foreach ((ulong index, Exception error) in _replayFailures)
         {
-            (ulong index, Exception error) = _replayFailures[verified];
-            if (index >= first)
+            if (index >= first && index <= last)
             {
                 throw new InvalidOperationException(
                     $"A custom object type threw {error.GetType().Name} while replaying log entry {index}, which "
@@ -86,7 +90,5 @@ internal sealed class TypeReplayGuard
                     error);
             }
         }
-
-        _replayFailures.RemoveRange(0, verified);
     }
 }

@@ -244,7 +244,8 @@ public enum RefusalCode : byte
     /// <summary>The session is pinned to another replica. Argument: the session ID.</summary>
     SessionPinned = 143,
 
-    /// <summary>The application's validator rejected the command.</summary>
+    /// <summary>The application's validator rejected the command. With the argument 1, it is reserved for the outbox.
+    /// </summary>
     InvalidCommand = 144,
 
     /// <summary>This replica cannot reach a quorum of the HotStuff group.</summary>

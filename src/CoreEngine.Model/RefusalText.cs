@@ -13,6 +13,9 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
         { Code: RefusalCode.NoHistory, First: 0, Second: 0 } =>
             "the token is from before a restore, format or forced recovery, or its state is no longer kept; discard "
             + "the token, and read linearizably",
+        { Code: RefusalCode.InvalidCommand, First: not 0 } =>
+            "the command starts like one of the outbox's own; start your commands with a byte of your choice other "
+            + "than 1",
         _ => Of(refusal.Code).Statement,
     };
 

@@ -31,6 +31,9 @@ public interface IStateMachine
     /// null, means unknown. Any thread may read it, also during another call, so it must not block or throw.</summary>
     long? MemoryBytes => null;
 
+    /// <summary>Recognizes the commands of a package, which the application must not propose. Read once.</summary>
+    internal Func<ReadOnlySpan<byte>, bool>? ReservedCommands => null;
+
     /// <summary>Applies committed commands in order. After a restart, those after the snapshot are replayed.</summary>
     /// <param name="batch">Valid during the call only.</param>
     /// <param name="replies">Receives the replies. A command's reply is empty by default.</param>

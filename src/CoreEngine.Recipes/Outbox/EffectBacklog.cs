@@ -13,6 +13,8 @@ public interface IOutboxMachine : IStateMachine
 {
     /// <summary>The backlog. Replace it only in <see cref="IStateMachine.RestoreAsync"/>.</summary>
     EffectBacklog Backlog { get; }
+
+    Func<ReadOnlySpan<byte>, bool>? IStateMachine.ReservedCommands => ControlCommand.IsControl;
 }
 
 /// <summary>The outbox's part of a replicated state. Use it directly in a state machine that handles raw commands;

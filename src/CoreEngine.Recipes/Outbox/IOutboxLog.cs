@@ -1,6 +1,7 @@
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -57,8 +58,10 @@ internal sealed class GroupLog(ClusterId cluster, Group group) : IOutboxLog
         ControlCommand command, CancellationToken cancellationToken)
     {
         byte[] reply = new byte[1];
-        Receipt receipt = await group
-            .ProposeAsync(command.ToBytes(), Durability.QuorumDurable, reply, cancellationToken).ConfigureAwait(false);
+        cancellationToken.ThrowIfCancellationRequested();
+        var terms = new ProposalTerms(default, Level: Durability.QuorumDurable, IsReserved: true);
+        Receipt receipt = await group.Runtime.Inbox
+            .ProposeMemoryAsync(terms, command.ToBytes(), reply, cancellationToken).ConfigureAwait(false);
         OutboxResult result = receipt.Outcome switch
         {
             Outcome.Committed when reply[0] == (byte)CommandStatus.Applied => new(CommandStatus.Applied),

@@ -23,6 +23,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private readonly CallMonitor? _monitor = group.Context.Monitor;
     private readonly IGroupStage[] _screens = [.. group.Stages.All.Where(static stage => stage.Screens)];
+    private readonly Func<ReadOnlySpan<byte>, bool>? _isReserved = group.Machine.ReservedCommands;
     private bool _skipsBatchDelay;
 
     internal CommandCompressor Compressor { get; } =
@@ -33,6 +34,8 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     /// after enqueuing, and cleared before the queue is read.
     /// </summary>
     internal bool SkipsBatchDelay => Volatile.Read(ref _skipsBatchDelay);
+
+    private bool HasScreens => _screens.Length > 0 || _isReserved is not null;
 
     /// <summary>Any thread: rents a slot, queues a copy of the command and wakes the shard.</summary>
     /// <param name="reply">Receives the state machine's reply.</param>
@@ -49,7 +52,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     {
         isQueued = false;
         if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal)
-            || (_screens.Length > 0 && !TryScreen(ref command, terms, out refusal)))
+            || (HasScreens && !TryScreen(ref command, terms, out refusal)))
         {
             return Refused(refusal);
         }
@@ -130,7 +133,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         ticket = default;
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
             || IsUnsupported(level, out refusal)
-            || (_screens.Length > 0 && !TryScreen(ref command, default, out refusal)))
+            || (HasScreens && !TryScreen(ref command, default, out refusal)))
         {
             return RefuseTicket(refusal);
         }
@@ -262,6 +265,12 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private bool TryScreen(
         scoped ref ReadOnlySpan<byte> command, scoped in ProposalTerms terms, out Refusal refusal)
     {
+        if (!terms.IsReserved && _isReserved?.Invoke(command) == true)
+        {
+            refusal = new Refusal(RefusalCode.InvalidCommand, 1);
+            return false;
+        }
+
         foreach (IGroupStage stage in terms.SkipsScreens ? [] : _screens)
         {
             command = stage.Screen(command, terms.Identity, out refusal);

@@ -12,10 +12,12 @@ namespace CoreEngine.Proposals;
 /// </param>
 /// <param name="Mode">The thread on which the caller resumes.</param>
 /// <param name="SkipsScreens">The command is the engine's own, and no caller could propose it.</param>
+/// <param name="IsReserved">It is one of <see cref="IStateMachine.ReservedCommands"/>, from its package.</param>
 internal readonly record struct ProposalTerms(
     EntryIdentity Identity,
     bool IsRetried = false,
     Session? Owner = null,
     Model.Durability? Level = null,
     ResumeMode Mode = ResumeMode.Pool,
-    bool SkipsScreens = false);
+    bool SkipsScreens = false,
+    bool IsReserved = false);

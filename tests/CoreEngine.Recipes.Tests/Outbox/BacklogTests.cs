@@ -208,13 +208,33 @@ public class BacklogTests
         Assert.Throws<NotSupportedException>(() => byzantine.Dispatch(sink));
     }
 
+    [SimulatedFact]
+    public async Task A_caller_cannot_propose_a_command_of_the_outbox()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        Group group = await cluster[1].OpenGroupAsync("mail", new RawMailer(), GroupOptions.Raft());
+        byte[] discard = new ControlCommand.Unpark(new(1, 2, 0), Discards: true).ToBytes();
+        await using Session session = await group.OpenSessionAsync();
+        Receipt[] receipts =
+        [
+            await group.ProposeAsync(discard),
+            await group.ProposeAsync(discard, Model.Durability.QuorumDurable),
+            await group.ProposeAsync(discard, IdempotencyKey.Of("k", TimeSpan.FromMinutes(1))),
+            await session.ProposeAsync(discard),
+        ];
+        Assert.All(receipts, static it => Assert.Equal(Model.Outcome.Refused, it.Outcome));
+        Assert.False(group.TryPropose(discard, out _, out Model.Refusal refusal));
+        Assert.Contains("outbox", refusal.Statement, StringComparison.Ordinal);
+        Assert.Equal(Model.Outcome.Committed, (await session.ProposeAsync("\u0001out"u8)).Outcome);
+    }
+
     /// <summary>Commands guess terms and positions, so some control commands apply and the rest are stale.</summary>
     [Fact]
     public void A_raw_state_machine_stays_equal_on_all_replicas_under_faults()
     {
         var simulation = new MachineSimulation<RawMailer>
         {
-            Machine = () => new RawMailer(),
+            Machine = () => new OpenMailer(),
             Command = random =>
             {
                 var epoch = new DispatcherEpoch((ulong)random.Between(1, 3), (ulong)random.Between(0, 2));
@@ -250,7 +270,13 @@ public class BacklogTests
         }
     }
 
-    private sealed class RawMailer : IOutboxMachine
+    /// <summary>Lets a test propose the outbox's commands.</summary>
+    private sealed class OpenMailer : RawMailer, IStateMachine
+    {
+        Func<ReadOnlySpan<byte>, bool>? IStateMachine.ReservedCommands => null;
+    }
+
+    private class RawMailer : IOutboxMachine
     {
         public EffectBacklog Backlog { get; private set; } = new();
 

@@ -44,36 +44,36 @@ public sealed class CommitProof
     /// <remarks>It fails if the proof has no outcome, or shows a refusal, a rejection or a repeat.</remarks>
     /// <param name="keys">The keys of the initial members, or of a later membership that the proof descends from.
     /// </param>
-    /// <param name="commit">What was proven. Check that it names the expected cluster, group and command.</param>
+    /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
+    /// <param name="group">The expected <see cref="Group.Number"/>.</param>
+    /// <param name="commit">What was proven, with the command.</param>
     /// <param name="error">Why the proof is invalid.</param>
     public bool TryVerify(
-        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
-    {
-        if (TryVerifyInclusion(keys, out commit, out error) && commit.Outcome is null)
-        {
-            (commit, error) = (null, NoOutcome);
-        }
+        TrustedKeys keys,
+        ClusterId cluster,
+        uint group,
+        [NotNullWhen(true)] out VerifiedCommit? commit,
+        [NotNullWhen(false)] out string? error) =>
+        TryVerify(keys, out commit, out error) && IsFrom(cluster, group, ref commit, out error);
 
-        return commit is not null;
-    }
-
-    /// <summary>Verifies only that the command is in the log. Unlike <see cref="TryVerify"/>, it accepts a proof
-    /// without an outcome, whose command may have been rejected.</summary>
-    /// <inheritdoc cref="TryVerify" path="/param"/>
+    /// <summary>Verifies only that the command is in the log. It accepts a proof without an outcome, whose command may
+    /// have been rejected.</summary>
+    /// <param name="keys">The keys of the initial members, or of a later membership that the proof descends from.
+    /// </param>
+    /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
+    /// <param name="group">The expected <see cref="Group.Number"/>.</param>
+    /// <param name="commit">What was proven, with the command.</param>
+    /// <param name="error">Why the proof is invalid.</param>
     public bool TryVerifyInclusion(
-        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
-    {
-        if (TryVerifySignatures(keys, out commit, out error) && commit.Outcome is { TookEffect: false } outcome)
-        {
-            error = $"The command at index {commit.Index} did not take effect there. Its outcome is {outcome}.";
-            commit = null;
-        }
-
-        return commit is not null;
-    }
+        TrustedKeys keys,
+        ClusterId cluster,
+        uint group,
+        [NotNullWhen(true)] out VerifiedCommit? commit,
+        [NotNullWhen(false)] out string? error) =>
+        TryVerifyInclusion(keys, out commit, out error) && IsFrom(cluster, group, ref commit, out error);
 
     /// <summary>Verifies a replica's answer: that this command was applied and gave this reply.</summary>
-    /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="keys">As for <c>TryVerify</c>.</param>
     /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
     /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent. Make it unique, or an older proof can stand for it.</param>
@@ -102,7 +102,7 @@ public sealed class CommitProof
     }
 
     /// <summary>Does what <see cref="TryVerifyReply"/> does, for a typed state machine.</summary>
-    /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="keys">As for <c>TryVerify</c>.</param>
     /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
     /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent.</param>
@@ -155,7 +155,7 @@ public sealed class CommitProof
 
     /// <summary>Verifies that the proof covers this command and its outcome, <b>which may be a refusal or a
     /// rejection</b>. Read it from <see cref="VerifiedCommit.Outcome"/>.</summary>
-    /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="keys">As for <c>TryVerify</c>.</param>
     /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
     /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent.</param>
@@ -169,16 +169,52 @@ public sealed class CommitProof
         [NotNullWhen(true)] out VerifiedCommit? commit,
         [NotNullWhen(false)] out string? error)
     {
-        if (TryVerifySignatures(keys, out commit, out error))
+        if (TryVerifySignatures(keys, out commit, out error) && IsFrom(cluster, group, ref commit, out error))
         {
             error = commit.Outcome is null ? NoOutcome
-                : commit.Cluster != cluster ? $"The proof is from cluster {commit.Cluster}, not {cluster}."
-                : commit.Group != group ? $"The proof is from group {commit.Group}, not {group}."
                 : !commit.Command.Span.SequenceEqual(command) ? "The proof is for another command."
                 : null;
             commit = error is null ? commit : null;
         }
 
+        return commit is not null;
+    }
+
+    /// <summary>For a caller that shows or checks the cluster and the group itself.</summary>
+    internal bool TryVerify(
+        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
+    {
+        if (TryVerifyInclusion(keys, out commit, out error) && commit.Outcome is null)
+        {
+            (commit, error) = (null, NoOutcome);
+        }
+
+        return commit is not null;
+    }
+
+    /// <inheritdoc cref="TryVerify(TrustedKeys, out VerifiedCommit, out string)"/>
+    internal bool TryVerifyInclusion(
+        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
+    {
+        if (TryVerifySignatures(keys, out commit, out error) && commit.Outcome is { TookEffect: false } outcome)
+        {
+            error = $"The command at index {commit.Index} did not take effect there. Its outcome is {outcome}.";
+            commit = null;
+        }
+
+        return commit is not null;
+    }
+
+    private static bool IsFrom(
+        ClusterId cluster,
+        uint group,
+        [NotNullWhen(true)] ref VerifiedCommit? commit,
+        [NotNullWhen(false)] out string? error)
+    {
+        error = commit!.Cluster != cluster ? $"The proof is from cluster {commit.Cluster}, not {cluster}."
+            : commit.Group != group ? $"The proof is from group {commit.Group}, not {group}."
+            : null;
+        commit = error is null ? commit : null;
         return commit is not null;
     }
 
@@ -222,7 +258,7 @@ public sealed class CommitProof
             Index = Content.Index,
             Term = term,
             Command = command,
-            Threshold = threshold,
+            StatedThreshold = threshold,
             Outcome = outcome,
         };
         return true;
@@ -303,7 +339,7 @@ public sealed class VerifiedCommit
     /// <summary>The command, as it was proposed.</summary>
     public ReadOnlyMemory<byte> Command { get; internal init; }
 
-    /// <summary>Null only if <see cref="CommitProof.TryVerifyInclusion"/> has accepted a proof without an outcome.
+    /// <summary>Null only if <c>TryVerifyInclusion</c> has accepted a proof without an outcome.
     /// </summary>
     public VerifiedOutcome? Outcome { get; internal init; }
 
@@ -320,8 +356,12 @@ public sealed class VerifiedCommit
     /// <summary>The IDs of the members that signed the checkpoint.</summary>
     public IReadOnlyList<uint> Signers { get; }
 
-    /// <summary>A log excerpt's FROST signature, or null if too few members with shares were available.</summary>
-    public ThresholdSignature? Threshold { get; internal init; }
+    /// <summary>A log excerpt's FROST signature. It is null if too few members with shares were available, or if its
+    /// key is not in <see cref="TrustedKeys.ThresholdKeys"/>.</summary>
+    public ThresholdSignature? Threshold => StatedThreshold is { IsKeyTrusted: true } trusted ? trusted : null;
+
+    /// <summary>Its key comes from the proof, so anyone could have made it.</summary>
+    internal ThresholdSignature? StatedThreshold { get; init; }
 }
 
 /// <summary>A checkpoint's FROST signature, which any Ed25519 verifier accepts.</summary>
@@ -331,11 +371,11 @@ public sealed class ThresholdSignature
     {
     }
 
-    /// <summary>The group's public key, as the proof states it.</summary>
+    /// <summary>The group's public key.</summary>
     public VerifyingKey Key { get; internal init; }
 
-    /// <summary>Whether the key is in <see cref="TrustedKeys.ThresholdKeys"/>. If not, anyone could have made this
-    /// signature. The proof does not depend on it.</summary>
+    /// <summary>Whether the key is in <see cref="TrustedKeys.ThresholdKeys"/>. It always is in a
+    /// <see cref="VerifiedCommit.Threshold"/>.</summary>
     public bool IsKeyTrusted { get; internal init; }
 
     /// <summary>The signed bytes: the cluster, the group and the checkpoint.</summary>

@@ -133,7 +133,7 @@ internal static class VerifyCertificateCommand
         string outcome = commit.Outcome is { } signed
             ? $"{signed}, with a reply of {Preview(signed.Reply.Span)}"
             : "not covered: the command may have been refused or rejected";
-        string threshold = commit.Threshold switch
+        string threshold = commit.StatedThreshold switch
         {
             null => "none",
             { IsKeyTrusted: true } signature => $"valid, key {signature.Key}",

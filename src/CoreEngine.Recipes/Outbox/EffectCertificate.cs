@@ -39,14 +39,17 @@ public sealed record CertifiedEffect(string Key, ReadOnlyMemory<byte> Payload, E
     /// <summary>The payload, decoded as UTF-8.</summary>
     public string Text => System.Text.Encoding.UTF8.GetString(Payload.Span);
 
-    /// <summary>Verifies offline that the certificate's group committed to this ID, key, payload and fencing token.
-    /// Check separately that it is the cluster and group that you expect.</summary>
+    /// <summary>Verifies offline that a group committed to this ID, key, payload and fencing token.</summary>
     /// <param name="keys">The group's public keys.</param>
+    /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
+    /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="error">Why the certificate is invalid.</param>
-    public bool TryVerify(TrustedKeys keys, [NotNullWhen(false)] out string? error)
+    public bool TryVerify(TrustedKeys keys, ClusterId cluster, uint group, [NotNullWhen(false)] out string? error)
     {
         ArgumentNullException.ThrowIfNull(keys);
-        error = FindForgery([this], keys);
+        error = Certificate.Source == new EffectSource(cluster, group)
+            ? FindForgery([this], keys)
+            : $"The effect is not from group {group} of cluster {cluster}.";
         return error is null;
     }
 

@@ -15,6 +15,8 @@ namespace CoreEngine.Nemesis.Cluster;
 /// </summary>
 internal static class SignatureAudit
 {
+    private const uint ServerGroup = 1;
+
     /// <exception cref="ClusterException">A check failed.</exception>
     internal static async Task<string> RunAsync(NemesisCluster cluster, Scratch scratch)
     {
@@ -37,8 +39,8 @@ internal static class SignatureAudit
 
             // The server of an earlier release gives a proof without an outcome.
             bool isValid = replica.Tool is null
-                ? proof.TryVerify(keys, out VerifiedCommit? commit, out string? error)
-                : proof.TryVerifyInclusion(keys, out commit, out error);
+                ? proof.TryVerify(keys, cluster.Id, ServerGroup, out VerifiedCommit? commit, out string? error)
+                : proof.TryVerifyInclusion(keys, cluster.Id, ServerGroup, out commit, out error);
             Require(
                 isValid && commit!.Command.Span.EndsWith(Encoding.ASCII.GetBytes(value)),
                 $"{value} cannot prove its last write: {error}");

@@ -53,7 +53,9 @@ public class SqlSinkTests
         await AssertUntrustedAsync(sink, [real with { Key = "b" }, real with { Payload = "a2"u8.ToArray() }]);
         await AssertUntrustedAsync(database.CreateSink(cluster.Id, keys: Ed25519Keys.Generate(1)[0].Trusted), [real]);
 
-        Assert.True(real.TryVerify(keys[0].Trusted, out _));
+        EffectSource source = real.Certificate.Source;
+        Assert.True(real.TryVerify(keys[0].Trusted, source.Cluster, source.Group, out _));
+        Assert.False(real.TryVerify(keys[0].Trusted, source.Cluster, source.Group + 1, out _));
         Assert.Equal(DeliveryStatus.Applied, (await sink.DeliverAsync(new([real]), default)).Status);
         database.AssertApplied("a1");
     }

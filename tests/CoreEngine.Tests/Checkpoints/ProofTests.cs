@@ -61,6 +61,7 @@ public sealed class ProofTests
 
         byte[] bytes = result.Proof!.ToBytes();
         Assert.Null(Verify(bytes, Ed25519Keys.Generate(1, 2, 3, 4)[0].Trusted));
+        Assert.Null(Verify(bytes, Ed25519Keys.Trust(keys.Members))!.Threshold);
         Assert.Null(Verify([.. bytes, 0], keys));
         for (int i = 0; i < bytes.Length; i++)
         {

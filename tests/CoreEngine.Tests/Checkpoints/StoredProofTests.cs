@@ -48,7 +48,11 @@ public sealed class StoredProofTests
 
         Assert.True(proof.TryVerifyInclusion(keys, out VerifiedCommit? commit, out string? error), error);
         Assert.Equal("pay 1"u8.ToArray(), commit.Command.ToArray());
-        Assert.Equal(format > 1, proof.TryVerify(keys, out _, out _));
+        Assert.Equal(format > 1, proof.TryVerify(keys, commit.Cluster, commit.Group, out _, out _));
+        Assert.True(proof.TryVerifyInclusion(keys, commit.Cluster, commit.Group, out _, out _));
+        Assert.False(proof.TryVerify(keys, commit.Cluster, commit.Group + 1, out _, out _));
+        Assert.False(proof.TryVerifyInclusion(keys, new(4, 2), commit.Group, out VerifiedCommit? foreign, out _));
+        Assert.Null(foreign);
         Assert.Equal(
             format > 1, proof.TryVerifyReply(keys, commit.Cluster, commit.Group, "pay 1"u8, "ok"u8, out _, out _));
     }

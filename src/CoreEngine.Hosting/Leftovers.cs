@@ -31,7 +31,7 @@ internal static class Leftovers
             }
             else
             {
-                leftover.Where(it => it.Name == leftover.Key).ToList().ForEach(it => absences.Add(it.Id));
+                leftover.Where(it => it.Id == HostSettings.IdOf(it.Name)).ToList().ForEach(it => absences.Add(it.Id));
                 LogLevel level = leftover.Any(IsDropped) ? LogLevel.Warning : LogLevel.Information;
                 log.StoredButNotAdded(level, leftover.Key, settings.Path);
             }

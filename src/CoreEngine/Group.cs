@@ -437,7 +437,7 @@ public sealed partial class Group
         GroupCheckpoints.ProveAsync(_runtime, coordinate, isPrivate: true, mustHaveRun: false, cancellationToken);
 
     /// <summary>Returns a signed part of the log for an auditor: a command, and up to 8 KiB and one more of the
-    /// commands next to it. It has no outcomes, so check it with <see cref="CommitProof.TryVerifyInclusion"/>.
+    /// commands next to it. It has no outcomes, so check it with <c>TryVerifyInclusion</c>.
     /// </summary>
     /// <remarks>The group needs keys, and the command must still be in this replica's log.</remarks>
     /// <inheritdoc cref="GetProofAsync"/>

@@ -104,14 +104,9 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
         }
 
         bool isShared = context.AllowLocking && context.Tags.Count > 0 && rendering.Since is not null;
-        if (isShared && context.EnableOutputCaching)
+        if (isShared)
         {
-            SharedWork.Hold hold = rendering.Hold = _shared.Begin(rendering.Page);
-            context.HttpContext.Response.OnCompleted(() =>
-            {
-                hold.End();
-                return Task.CompletedTask;
-            });
+            rendering.HoldUntilCompleted(_shared);
         }
 
         // A request that has made no lookup asks in any case, so that the next one begins from a newer state.
@@ -172,6 +167,19 @@ internal sealed class SharedOutputCache(IResponseStore store) : IOutputCacheStor
 
         /// <summary>A state from before it began. If it is null, the response must not be stored.</summary>
         internal HybridMiss? Since { get; set; }
+
+        internal void HoldUntilCompleted(SharedWork work)
+        {
+            if (Context is { EnableOutputCaching: true })
+            {
+                SharedWork.Hold hold = Hold = work.Begin(Page);
+                Context.HttpContext.Response.OnCompleted(() =>
+                {
+                    hold.End();
+                    return Task.CompletedTask;
+                });
+            }
+        }
 
         internal ValueTask<T> HoldAsync<T>(Func<ValueTask<T>> call, TimeSpan afterwards) =>
             Hold is { Ended.IsCompleted: false } hold ? hold.KeepAsync(call, afterwards) : call();

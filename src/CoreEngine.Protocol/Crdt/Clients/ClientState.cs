@@ -261,7 +261,7 @@ internal sealed class ClientState
     /// <summary>Pushes <see cref="_steps"/> as a chain of changes, or none if one of them cannot be applied.</summary>
     private OperationRefusal PushSteps(ChangeId id, HashSet<ChangeId> parents, VersionVector basis, List<int> breaks)
     {
-        ChangeId last = _pending.Count == 0 ? default : _pending[^1].Id;
+        ChangeId last = _pending.Last;
         (List<ClientChange> parts, OperationRefusal refusal) = ([], OperationRefusal.None);
         for (int i = 0; i <= breaks.Count && refusal == OperationRefusal.None; i++)
         {

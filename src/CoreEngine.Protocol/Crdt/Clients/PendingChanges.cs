@@ -22,6 +22,8 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
     /// <summary>The first sequence of actor 0 that no pending change uses.</summary>
     internal ulong NextSequence => _applied.Count == 0 ? state.Vector[0] + 1 : _applied[^1].End;
 
+    internal ChangeId Last => _applied.Count == 0 ? default : _applied[^1].Change.Id;
+
     internal ClientChange this[int index] => _applied[index].Change;
 
     /// <summary>

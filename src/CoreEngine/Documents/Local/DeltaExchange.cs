@@ -118,16 +118,9 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
     private async ValueTask<DocumentReceipt> ImportAsync(ClientDelta delta, int copies)
     {
-        // Another replica may have imported these changes. A second import would undo the removals made since.
-        WaitResult caughtUp = copies > 1 && delta.Changes.Count > 0
-            ? await document.Replication.Waits.CatchUpAsync(cancellationToken).ConfigureAwait(false)
-            : default;
-        bool needsNoMajority =
-            copies <= document.Replication.Members / 2 || _options.HasFlag(DeltaOptions.CountLocally);
-        if (caughtUp.Refusal.Code != RefusalCode.None
-            && !(needsNoMajority && caughtUp.Refusal.Code == RefusalCode.NoQuorum))
+        if (await CatchUpAsync(delta, copies).ConfigureAwait(false) is { Code: not RefusalCode.None } behind)
         {
-            return Refused(caughtUp.Refusal);
+            return Refused(behind);
         }
 
         (Refusal refusal, List<ClientChange> changes) = await PrepareAsync(delta).ConfigureAwait(false);
@@ -167,6 +160,20 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
         refusal = IsDone(last) ? _dropped : last.Refusal;
         return last with { Result = _applied, Sum = _applied, Refusal = refusal, IsSplit = _commits > 1 };
+    }
+
+    /// <summary>Another replica may have imported these changes. A second import would undo the removals made since.
+    /// </summary>
+    private async ValueTask<Refusal> CatchUpAsync(ClientDelta delta, int copies)
+    {
+        if (copies <= 1 || delta.Changes.Count == 0)
+        {
+            return default;
+        }
+
+        WaitResult result = await document.Replication.Waits.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        bool needsMajority = copies > document.Replication.Members / 2 && !_options.HasFlag(DeltaOptions.CountLocally);
+        return result.Refusal.Code == RefusalCode.NoQuorum && !needsMajority ? default : result.Refusal;
     }
 
     /// <summary>Waits for the events that the clients had seen, and finds the changes to apply.</summary>

@@ -105,7 +105,8 @@ internal sealed class ClassWriter(Unit unit)
             : [$"model.AddState(this, {_codecs.Objects.OfFields(_type, _type, isMachine: true)});"];
         if (_type.IsTransactional())
         {
-            members.AddRange(["model.UseTransactions();", .. TableField.In(unit).Select(it => it.Write(_codecs))]);
+            members.Add($"model.UseTransactions({Code.List(MigrationHashes.Of(_type).Select(it => $"0x{it:X}u"))});");
+            members.AddRange(TableField.In(unit).Select(it => it.Write(_codecs)));
         }
 
         _ = unit.Require(unit.Writes is "null" || unit.Reads is not "null", _type, "also needs ReadsWith.");

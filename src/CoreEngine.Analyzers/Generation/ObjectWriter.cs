@@ -77,8 +77,8 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             KeepJsonFormat(json, name, codec, fields);
         }
 
-        // Only such a type can be taken for its base class. The others' names stay out of the data.
-        if (StoredField.LevelsOf(type, unit.Project).Skip(1).Any(static it => !it.IsAbstract) && !isMachine)
+        // A later release may give any class a base class, for which its values must not be taken.
+        if (type.IsReferenceType && !isMachine)
         {
             AddLabel(codec, Code.GivenName(type) ?? type.Name);
         }

@@ -108,7 +108,8 @@ public sealed partial class ReplicatedModel : IAlarms
     }
 
     /// <summary>Declares that commands run at the leader, as transactions. It precedes the tables.</summary>
-    public void UseTransactions() => Schema = new();
+    /// <param name="migrations">A hash of the source of each state migration.</param>
+    public void UseTransactions(params uint[] migrations) => Schema = new() { MigrationHashes = migrations };
 
     /// <summary>Declares a table under its stored name.</summary>
     public void AddTable<TKey, TRow>(

@@ -136,7 +136,7 @@ internal sealed class ExecutionJob(GroupContext group, CallMarker marker) : IThr
     private void Run()
     {
         long endNs = MonotonicClock.Now() + SliceNs;
-        Obstacle = Executor?.Prepare(Output) ?? default;
+        Obstacle = Executor?.Prepare(Output, willWrite: Calls.Count > 0 || Executor.Version < Version) ?? default;
         RaiseError = !(Executor?.Version < Version) ? null
             : Obstacle.Code == RefusalCode.None ? Raise()
             : new CommandRefusedException(Obstacle, $"Replica {Obstacle.First} cannot read this release's state.");

@@ -170,7 +170,7 @@ internal sealed class Executions(
     /// <summary>The leader must write a transaction of its own. It may be among the entries that are not applied yet,
     /// and until they are, one empty job would follow another.</summary>
     private bool IsOwed => group.Frontiers.Applied >= _lastIndex && _watchdog.MayPrepare
-        && (rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion : rows.Laggard == 0);
+        && (rows.HasBegun ? rows.HasParts || rows.Version < WantedVersion || rows.NeedsAmendment : rows.Laggard == 0);
 
     private int WantedVersion => _watchdog.MayPrepare ? rows.WantedVersion : 0;
 

@@ -60,7 +60,9 @@ internal sealed partial class Bank([NotStored] Action<string>? hook = null)
         _accounts["house"].Balance = -1;
         _accounts["house"].Note = how == "emoji" ? "\U0001F600"[..1] : "";
         _accounts["twin"] = how == "alias" ? _accounts["house"] : new();
-        return how == "recursion" ? Spoil(how) + "." : new('x', how == "reply" ? 70_000 : 1);
+        return how == "recursion" ? Spoil(how) + "."
+            : how == "cut reply" ? "\U0001F600"[..1]
+            : new('x', how == "reply" ? 70_000 : 1);
     }
 
     [Command]

@@ -144,6 +144,90 @@ public sealed class RowReleaseTests
         Assert.InRange(CatalogOf(shop.Machine).Tables[0].Shapes.Length, shapes, int.Max(shapes, 2));
     }
 
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_row_keeps_the_defaults_with_which_it_was_first_read(bool replays)
+    {
+        GroupOptions? options = replays ? NoSnapshots : null;
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        _ = (await (await OpenAsync(cluster, new Plans.First(), options)).AddAsync("ann")).EnsureSuccess();
+
+        // This release runs no command.
+        Assert.Equal("7 True", (await (await OpenAsync(cluster, new Plans.Small(), options)).ShowAsync()).Value);
+        await Ambient.Delay(TimeSpan.FromSeconds(1));
+
+        IGroup<Plans.Large> large = await OpenAsync(cluster, new Plans.Large(), options);
+        _ = (await large.AddAsync("bob")).EnsureSuccess();
+        Assert.Equal("7 True 30; 10 False 30", (await large.ShowAsync()).Value);
+        ulong position = large.Machine.RowState!.Position;
+        await Ambient.Delay(TimeSpan.FromSeconds(10));
+        Assert.Equal(position, large.Machine.RowState.Position);
+
+        Assert.True(replays || (await large.Group.SnapshotAsync()).IsTaken);
+        IGroup<Plans.Migrated> migrated = await OpenAsync(cluster, new Plans.Migrated(), options);
+        Assert.Equal("7 30; 10 30", (await migrated.ShowAsync()).Value);
+    }
+
+    [SimulatedFact]
+    public async Task A_rollback_forgets_the_defaults_of_the_members_that_it_removes()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        _ = (await (await OpenAsync(cluster, new Plans.First())).AddAsync("ann")).EnsureSuccess();
+        _ = await OpenAsync(cluster, new Plans.Small());
+        await Ambient.Delay(TimeSpan.FromSeconds(1));
+        _ = (await (await OpenAsync(cluster, new Plans.First())).AddAsync("bob")).EnsureSuccess();
+
+        IGroup<Plans.Large> large = await OpenAsync(cluster, new Plans.Large());
+        Assert.Equal("10 False 30; 10 False 30", (await large.ShowAsync()).Value);
+    }
+
+    [SimulatedFact]
+    public async Task A_former_default_must_fit_the_type_of_its_member()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        _ = (await (await OpenAsync(cluster, new Plans.First())).AddAsync("ann")).EnsureSuccess();
+        Group small = (await OpenAsync(cluster, new Plans.Small())).Group;
+        await Ambient.Delay(TimeSpan.FromSeconds(1));
+        Assert.True((await small.SnapshotAsync()).IsTaken);
+
+        Assert.Contains("former default of Note is null", await ComplaintAsync(cluster, new Plans.Noted()));
+    }
+
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_migration_may_be_edited_but_not_moved(bool replays)
+    {
+        GroupOptions? options = replays ? NoSnapshots : null;
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        IGroup<Plans.Doubled> doubled = await OpenAsync(cluster, new Plans.Doubled(), options);
+        _ = (await doubled.AddAsync(5)).EnsureSuccess();
+        Assert.True(replays || (await doubled.Group.SnapshotAsync()).IsTaken);
+
+        string complaint = await ComplaintAsync(cluster, new Plans.Inserted(), options);
+        Assert.Contains("Item 2 of StateMigrations was item 1", complaint);
+        Assert.Equal(6, (await (await OpenAsync(cluster, new Plans.EditedAndAppended(), options)).SumAsync()).Value);
+    }
+
+    [SimulatedFact]
+    public async Task A_class_is_not_read_as_a_base_class_that_the_same_release_gives_it()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        _ = (await (await OpenAsync(cluster, new Plans.Dogs())).AddAsync("rex")).EnsureSuccess();
+
+        Assert.Contains("would be read as its base class", await ComplaintAsync(cluster, new Plans.Animals()));
+    }
+
+    private static async Task<string> ComplaintAsync(
+        InMemoryCluster cluster, IStateMachine machine, GroupOptions? options = null)
+    {
+        Engine engine = await cluster.RestartAsync(1);
+        Group group = await engine.OpenGroupAsync("rows", machine, options ?? GroupOptions.Raft());
+        await Ambient.Delay(TimeSpan.FromSeconds(10));
+        return $"{group.Fault} {string.Join(' ', group.Problems)}";
+    }
+
     private static RowCatalog CatalogOf(Generated.ReplicatedClass machine) => machine.RowState!.Capture().Catalog;
 
     private static async Task<IGroup<T>> OpenAsync<T>(InMemoryCluster cluster, T machine, GroupOptions? options = null)

@@ -57,6 +57,7 @@ public sealed class TransactionTests
 
     [SimulatedTheory]
     [InlineData("emoji", "surrogate")]
+    [InlineData("cut reply", "surrogate")]
     [InlineData("alias", "elsewhere")]
     [InlineData("reply", "exceeds")]
     [InlineData("recursion", "stack")]

@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace CoreEngine.Typed.Codecs;
 
@@ -30,6 +31,12 @@ internal static class ComparerMark
             writer.WriteEndObject();
         }
     }
+
+    /// <summary>The collection itself, with or without a mark.</summary>
+    internal static JsonNode? ItemsOf(JsonNode? node) =>
+        node is JsonObject mark && mark["$comparer"] is JsonValue && mark["$items"] is { } items and not JsonValue
+            ? items
+            : node;
 
     /// <summary>Moves from the first token inside an object to the start of the items, if the object is a mark.
     /// </summary>

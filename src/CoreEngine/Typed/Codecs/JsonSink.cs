@@ -114,9 +114,11 @@ internal sealed class JsonSink
     }
 
     /// <summary>The writer would replace half of a surrogate pair.</summary>
+    /// <remarks>It may in a reply that follows a change which cannot be undone.</remarks>
     internal void CheckText(ReadOnlySpan<char> text)
     {
-        while (Use != JsonUse.Reply && text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at)
+        while (text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at
+            && (Use != JsonUse.Reply || Rows.RowTransaction.Current is not null))
         {
             if (at + 1 == text.Length || !char.IsSurrogatePair(text[at], text[at + 1]))
             {

@@ -15,7 +15,7 @@ internal sealed record ShapeMember(Shape Shape, bool IsComputed, bool IsRequired
     internal bool IsDerived { get; init; }
 }
 
-/// <summary>The structure of a JSON value. Of the application's types, its bytes name only subclasses.
+/// <summary>The structure of a JSON value. Of the application's types, its bytes name only classes.
 /// </summary>
 /// <param name="kind">One of the constants, or the name of a built-in scalar type.</param>
 internal sealed class Shape(string kind)
@@ -94,7 +94,7 @@ internal sealed class Shape(string kind)
     internal ShapeComparer? Comparer { get; set; }
 
     /// <summary>What a value's meaning depends on, although its JSON lacks it: an enum's numbers in the order of its
-    /// cases, a tuple's element names, or the name of a concrete class's subclass. Commas separate the parts.</summary>
+    /// cases, a tuple's element names, or the name of a class. Commas separate the parts.</summary>
     internal string Label
     {
         get => field ?? "";

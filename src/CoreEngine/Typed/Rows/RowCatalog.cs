@@ -12,6 +12,9 @@ namespace CoreEngine.Typed.Rows;
 /// <param name="Bytes">Its exact <see cref="Codecs.Shape"/>.</param>
 internal sealed record StoredShape(int Migrations, byte[] Bytes)
 {
+    /// <summary>For a table's shape: the later releases whose defaults its rows have, oldest first.</summary>
+    internal StoredShape[] Suppliers { get; init; } = [];
+
     internal bool IsSame(StoredShape other) => Migrations == other.Migrations && Bytes.SequenceEqual(other.Bytes);
 
     internal static StoredShape Read(ref FieldReader reader) =>
@@ -43,6 +46,9 @@ internal sealed record StoredTable(string Name, string Key, bool IgnoresCase, St
 /// <param name="Tables">A table's position gives its tree, so it never moves.</param>
 internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[] Tables)
 {
+    /// <summary>A hash of the source of each state migration, in their order. Empty if that is unknown.</summary>
+    internal uint[] MigrationHashes { get; init; } = [];
+
     /// <exception cref="InvalidDataException">The bytes are not a catalog.</exception>
     internal static RowCatalog Parse(ReadOnlySpan<byte> bytes)
     {
@@ -61,12 +67,25 @@ internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[]
             };
             foreach (ref StoredShape shape in table.Shapes.AsSpan())
             {
-                shape = StoredShape.Read(ref reader);
+                shape = StoredShape.Read(ref reader) with
+                {
+                    Suppliers = new StoredShape[reader.Number((ulong)bytes.Length)],
+                };
+                foreach (ref StoredShape supplier in shape.Suppliers.AsSpan())
+                {
+                    supplier = StoredShape.Read(ref reader);
+                }
             }
         }
 
+        uint[] hashes = new uint[reader.Number((ulong)bytes.Length)];
+        foreach (ref uint hash in hashes.AsSpan())
+        {
+            hash = (uint)reader.Number(uint.MaxValue);
+        }
+
         return reader.IsComplete
-            ? new(version, fields, tables)
+            ? new(version, fields, tables) { MigrationHashes = hashes }
             : throw new InvalidDataException("The catalog of the rows is malformed, or is from a later CoreEngine.");
     }
 
@@ -101,9 +120,16 @@ internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[]
             target.Varint(table.IgnoresCase ? 1UL : 0);
             target.Varint((ulong)table.Shapes.Length);
             target.Bytes(table.KeyShape);
-            Array.ForEach(table.Shapes, shape => shape.Write(target));
+            foreach (StoredShape shape in table.Shapes)
+            {
+                shape.Write(target);
+                target.Varint((ulong)shape.Suppliers.Length);
+                Array.ForEach(shape.Suppliers, supplier => supplier.Write(target));
+            }
         }
 
+        target.Varint((ulong)MigrationHashes.Length);
+        Array.ForEach(MigrationHashes, hash => target.Varint(hash));
         return target.Written.ToArray();
     }
 }

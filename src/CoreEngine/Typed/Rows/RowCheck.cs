@@ -23,6 +23,7 @@ internal sealed class RowCheck(RowSchema schema, IRowHost host)
     /// <exception cref="InvalidDataException">This release cannot read a row whole.</exception>
     internal void RequireAll(RowVersion rows)
     {
+        RowMigrations.RequireOrder(rows.Catalog.MigrationHashes, schema.Own.MigrationHashes);
         RowLayout layout = schema.LayoutOf(rows);
         for (int id = RowVersion.FirstTable; id < rows.Trees.Count; id++)
         {
@@ -44,6 +45,11 @@ internal sealed class RowCheck(RowSchema schema, IRowHost host)
             throw new InvalidDataException(
                 $"The group has entered application version {rows.Catalog.Version}, and this release declares "
                 + $"{((IReleasedMachine)host).Version}. A version never falls.");
+        }
+
+        if (id == RowVersion.CatalogTree)
+        {
+            RowMigrations.RequireOrder(rows.Catalog.MigrationHashes, schema.Own.MigrationHashes);
         }
 
         if (id >= RowVersion.FirstTable && schema.LayoutOf(rows) is var layout

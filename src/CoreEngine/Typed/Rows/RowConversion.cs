@@ -19,7 +19,8 @@ internal sealed class RowConversion
         RowMigrations migrations = table.Schema.RowMigrations;
         Shape? writer = Shape.Parse(stored.Bytes);
         (_table, _fit) = (table, new(writer ?? Shape.Any, table.Shape));
-        _migrations = migrations.PendingFor(table.Name, stored);
+        _migrations = RowDefaults.Interleave(table, stored);
+        Migrates = stored.Migrations < migrations.CountOf(table.Name);
         _lack = writer is null
             ? "their shape is from a later CoreEngine"
             : migrations.FindLack(stored) ?? _fit.Renumbering;
@@ -29,9 +30,9 @@ internal sealed class RowConversion
     internal bool IsTotal => _fit.IsTotal && _migrations is [] && _lack is null;
 
     /// <summary>Only then can a stored row have data that this release does not see.</summary>
-    internal bool Migrates => _migrations is not [];
+    internal bool Migrates { get; }
 
-    private bool IsRewritten => Migrates || _fit.ChangesComparers;
+    private bool IsRewritten => _migrations is not [] || _fit.ChangesComparers;
 
     /// <summary>Returns what the codec can read, for a row that has no loss.</summary>
     /// <exception cref="InvalidDataException">It has one.</exception>

@@ -71,11 +71,13 @@ internal sealed class RowExecutor
 
     /// <summary>Writes the transaction that must precede the commands, if there is one. It has the whole state of a
     /// group without rows, and adds this release to the catalog. It also drops a former leader's parts.</summary>
+    /// <param name="willWrite">False if no command follows, so that no data needs this release's shapes yet.</param>
     /// <returns>Why no command can run, or default.</returns>
-    internal Refusal Prepare(ByteBuffer output)
+    internal Refusal Prepare(ByteBuffer output, bool willWrite)
     {
         RowLayout layout = _schema.LayoutOf(_rows);
-        if (_rows.Position > 0 && layout.IsComplete && !_hasParts)
+        bool registers = !layout.IsComplete && (willWrite || _rows.Position == 0);
+        if (_rows.Position > 0 && !registers && !_hasParts && layout.Amended is null)
         {
             return default;
         }
@@ -83,10 +85,15 @@ internal sealed class RowExecutor
         BeginChanges([]);
         RowEffects.Write(_changes, _rows.Position == 0 ? _transaction.Effects?.Export() : null);
         _ = _rows.Position == 0 ? _rows.Export(_changes, int.MaxValue).Last() : null;
-        if (!layout.IsComplete && TryRegister() is { } refused)
+        if (registers && TryRegister() is { } refused)
         {
             Warn($"cannot store this release's state yet: {refused.Message}");
             return refused.Refusal;
+        }
+
+        if (_schema.LayoutOf(_rows).Amended is { } catalog)
+        {
+            _rows.PutOnly(RowVersion.CatalogTree, catalog, _changes);
         }
 
         Commit(output, default);

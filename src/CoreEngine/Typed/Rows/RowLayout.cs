@@ -21,8 +21,11 @@ internal readonly record struct TablePlace(int Tree, int Shape, StoredShape[] Sh
 /// <summary>Matches the tables of this release with those of a stored catalog.</summary>
 internal sealed class RowLayout
 {
+    private readonly Lazy<byte[]?> _amended;
+
     internal RowLayout(RowSchema schema, RowCatalog stored)
     {
+        _amended = new(() => Amend(stored, schema.Own));
         Tables = [.. schema.Tables.Select(table => Locate(table, schema.Own.Tables[table.Ordinal], stored))];
         HasOwnFields = schema.Own.Fields.IsSame(stored.Fields);
         IsComplete = HasOwnFields
@@ -44,6 +47,28 @@ internal sealed class RowLayout
 
     /// <summary>The release can write without changing the catalog.</summary>
     internal bool IsComplete { get; }
+
+    /// <summary>The catalog with this release's defaults and order of migrations, which later releases must keep.
+    /// Null if it has them. This stores no data, so it prevents no rollback.</summary>
+    internal byte[]? Amended => _amended.Value;
+
+    private static byte[]? Amend(RowCatalog stored, RowCatalog own)
+    {
+        StoredTable WithDefaults(StoredTable table) =>
+            Array.Find(own.Tables, it => it.Name == table.Name) is { Shapes: [var shape] }
+                ? table with
+                {
+                    Shapes = [.. table.Shapes.Select(it => it with { Suppliers = RowDefaults.Record(it, shape) })],
+                }
+                : table;
+
+        byte[] amended = (stored with
+        {
+            Tables = Array.ConvertAll(stored.Tables, WithDefaults),
+            MigrationHashes = [.. own.MigrationHashes, .. stored.MigrationHashes.Skip(own.MigrationHashes.Length)],
+        }).ToBytes();
+        return amended.SequenceEqual(stored.ToBytes()) ? null : amended;
+    }
 
     private static TablePlace Locate(TableCodec table, StoredTable own, RowCatalog catalog)
     {

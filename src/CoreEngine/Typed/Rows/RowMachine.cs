@@ -77,6 +77,9 @@ internal sealed class RowMachine(IRowHost host, RowSchema schema) : IRowState
 
     internal bool HasParts => _parts.Count > 0;
 
+    /// <summary>A release that only serves queries must still record the defaults that it has shown.</summary>
+    internal bool NeedsAmendment => Position > 0 && schema.LayoutOf(_rows).Amended is not null;
+
     /// <summary>Shard's thread: a member that cannot apply transactions yet, or 0. Null until that is known.</summary>
     internal uint? Laggard { get; set; }
 

@@ -44,15 +44,33 @@ internal sealed class RowMigrations
     internal int CountOf(string table) => _all.Index().Where(it => RootOf(it.Item) == table)
         .Select(static it => it.Index + 1).LastOrDefault();
 
+    /// <summary>Data records only how many migrations it has had, so none may move. One may be edited in its place.
+    /// </summary>
+    /// <exception cref="InvalidDataException">One has moved.</exception>
+    internal static void RequireOrder(uint[] stored, uint[] own)
+    {
+        bool Stays(int at) => at < int.Min(stored.Length, own.Length) && stored[at] == own[at];
+        foreach ((int now, uint hash) in own.Index().Where(it => !Stays(it.Index)))
+        {
+            if (Enumerable.Range(0, stored.Length).FirstOrDefault(at => stored[at] == hash && !Stays(at), -1)
+                is >= 0 and int before)
+            {
+                throw new InvalidDataException(
+                    $"Item {now + 1} of StateMigrations was item {before + 1} in an earlier release, so one migration "
+                    + "would run twice or be skipped. Move it back, and add new ones only at the end of the list.");
+            }
+        }
+    }
+
     /// <summary>The release lacks a migration that the rows have had.</summary>
     internal string? FindLack(StoredShape stored) => stored.Migrations <= _all.Count ? null
         : $"they have had {stored.Migrations} state migrations, and this release has {_all.Count}. Never remove one "
             + "from StateMigrations";
 
-    /// <summary>Those that a table's rows have yet to go through. Each takes one row.</summary>
-    internal Migration[] PendingFor(string table, StoredShape stored) =>
+    /// <summary>A table's migrations after one number, and up to another. Each takes one row.</summary>
+    internal Migration[] PendingFor(string table, int done, int last) =>
     [
-        .. _all.Skip(stored.Migrations).Where(it => RootOf(it) == table)
+        .. _all.Take(last).Skip(done).Where(it => RootOf(it) == table)
             .Select(static it => ((ItemMigration)it.Target!).ForRow()),
     ];
 

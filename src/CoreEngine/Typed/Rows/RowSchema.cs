@@ -22,6 +22,9 @@ internal sealed class RowSchema
 
     internal IReadOnlyList<Func<JsonNode?, JsonNode?>> Migrations { get; private set; } = [];
 
+    /// <inheritdoc cref="RowCatalog.MigrationHashes"/>
+    internal uint[] MigrationHashes { get; init; } = [];
+
     internal RowMigrations RowMigrations =>
         field ??= new(Migrations, [.. Tables.ConvertAll(static it => it.Name)], Fields.Shape);
 
@@ -29,7 +32,10 @@ internal sealed class RowSchema
     internal RowCatalog Own => field ??= new(
         0,
         new(RowMigrations.FieldCount, Fields.Shape),
-        [.. Tables.ConvertAll(it => it.Describe(RowMigrations.CountOf(it.Name)))]);
+        [.. Tables.ConvertAll(it => it.Describe(RowMigrations.CountOf(it.Name)))])
+    {
+        MigrationHashes = MigrationHashes.Length == Migrations.Count ? MigrationHashes : [],
+    };
 
     /// <summary>Holds the rows until the instance joins a group: those of its constructor, and of a unit test.
     /// </summary>

@@ -1,0 +1,35 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+
+namespace CoreEngine.Analyzers.Generation;
+
+/// <summary>Identifies each item of a class's StateMigrations by its source, so that the engine notices one that has
+/// moved. A compiled lambda has only a name that depends on its position.</summary>
+internal static class MigrationHashes
+{
+    /// <returns>None unless the property, or the member that it names, is one list without a spread.</returns>
+    internal static IEnumerable<uint> Of(INamedTypeSymbol type)
+    {
+        SyntaxNode? source = SourceOf(type, "StateMigrations");
+        if (source is PropertyDeclarationSyntax { ExpressionBody.Expression: IdentifierNameSyntax other })
+        {
+            source = SourceOf(type, other.Identifier.ValueText);
+        }
+
+        SyntaxNode[] lists = [.. source?.DescendantNodes(static it => !IsList(it)).Where(IsList) ?? []];
+        return lists.Length == 1 && !lists[0].ChildNodes().OfType<SpreadElementSyntax>().Any()
+            ? lists[0].ChildNodes().Select(Hash)
+            : [];
+    }
+
+    private static SyntaxNode? SourceOf(INamedTypeSymbol type, string name) =>
+        type.GetMembers(name).FirstOrDefault()?.DeclaringSyntaxReferences.FirstOrDefault()?.GetSyntax();
+
+    private static bool IsList(SyntaxNode node) => node is CollectionExpressionSyntax or InitializerExpressionSyntax;
+
+    /// <summary>FNV-1a over the tokens, so layout and comments do not count.</summary>
+    private static uint Hash(SyntaxNode item) => item.DescendantTokens().SelectMany(static it => it.Text)
+        .Aggregate(2166136261u, static (hash, letter) => unchecked((hash ^ letter) * 16777619u));
+}

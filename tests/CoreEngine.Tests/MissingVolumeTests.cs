@@ -32,6 +32,15 @@ public sealed class MissingVolumeTests : IDisposable
     public void A_declared_volume_is_missing_unless_a_mount_covers_it(string line, string directory, string? point) =>
         Assert.Equal(point, new MountTable(["", line], [Root, Line("/srv/mounted")]).FindUnmounted(directory));
 
+    [Theory]
+    [InlineData("none /srv ramfs rw 0 0", "ramfs")]
+    [InlineData("overlay /srv overlay rw,upperdir=/b,fsync=volatile 0 0", "a volatile overlayfs")]
+    [InlineData("overlay /srv overlay rw,upperdir=/run/upper 0 0", "tmpfs")]
+    [InlineData("overlay /srv overlay rw,upperdir=/b 0 0", null)]
+    [InlineData("/dev/sdb /srv ext4 rw 0 0", null)]
+    public void A_volume_that_a_reboot_empties_is_named(string line, string? kind) =>
+        Assert.Equal(kind, new MountTable([], [Root, "tmpfs /run tmpfs rw 0 0", line]).FindVolatile("/srv/shop"));
+
     [Fact]
     public void A_link_to_a_volume_counts_as_that_volume()
     {
@@ -44,6 +53,7 @@ public sealed class MissingVolumeTests : IDisposable
     [InlineData("disk", Root, "Mount it, or remove that line.")]
     [InlineData("backups", Root, "which holds the backups, is not mounted")]
     [InlineData("other", Layer, "would be deleted with the container")]
+    [InlineData("other", "tmpfs / tmpfs rw 0 0", "is on tmpfs, so a reboot would lose")]
     public async Task An_empty_replica_refuses_to_start_until_its_volumes_are_mounted(
         string declared, string root, string cause)
     {

@@ -9,6 +9,8 @@ namespace CoreEngine.IO.Ring;
 /// <param name="VolatileKind">The kind of file system if its fsync does not reach stable storage; else null.</param>
 internal readonly record struct DataVolume(string? VolatileKind)
 {
+    internal const string VolatileOverlay = "a volatile overlayfs";
+
     private const long Tmpfs = 0x01021994;
     private const long Ramfs = 0x858458F6;
     private const long Overlay = 0x794C7630;
@@ -78,17 +80,23 @@ internal readonly record struct DataVolume(string? VolatileKind)
         }
     }
 
+    /// <summary>Whether an overlay's mount options turn fsync off.</summary>
+    internal static bool IsVolatile(string[] options) =>
+        Array.Exists(options, static option => option is "volatile" or "fsync=volatile");
+
+    /// <summary>The directory to which an overlay with these mount options writes.</summary>
+    internal static string? UpperOf(string[] options) =>
+        Array.Find(options, static it => it.StartsWith(UpperOption, StringComparison.Ordinal))?[UpperOption.Length..];
+
     private static DataVolume Of(long type) => new(type == Tmpfs ? "tmpfs" : type == Ramfs ? "ramfs" : null);
 
     private static DataVolume OfOverlay(string[] options)
     {
         // Inside a container the upper directory is usually not visible, and only the options are known.
-        string? upper = Array.Find(options, static option => option.StartsWith(UpperOption, StringComparison.Ordinal));
-        int file = upper is null ? -1 : OpenDirectory(upper[UpperOption.Length..]);
+        int file = UpperOf(options) is { } upper ? OpenDirectory(upper) : -1;
         DataVolume volume = file < 0 ? default : Of(TypeOf(file));
         _ = file >= 0 ? NativeMethods.Close(file) : 0;
-        bool isVolatile = Array.Exists(options, static option => option is "volatile" or "fsync=volatile");
-        return isVolatile ? volume with { VolatileKind = "a volatile overlayfs" } : volume;
+        return IsVolatile(options) ? new(VolatileOverlay) : volume;
     }
 
     /// <summary>The superblock options of an open file's mount (proc_pid_mountinfo(5)).</summary>

@@ -23,16 +23,27 @@ internal sealed record MountTable(string[] Declared, string[] Mounted)
     internal bool IsInContainerLayer(string directory) =>
         Holder(Mounted, directory) is { Point: "/", Type: "overlay" or "fuse.fuse-overlayfs" };
 
+    /// <summary>The kind of the directory's file system, if that loses its files at a reboot.</summary>
+    internal string? FindVolatile(string directory) => Holder(Mounted, directory) switch
+    {
+        { Type: "overlay" } overlay when DataVolume.IsVolatile(overlay.Options) => DataVolume.VolatileOverlay,
+        { Type: "overlay" } overlay when DataVolume.UpperOf(overlay.Options) is { } upper =>
+            MemoryKindOf(Holder(Mounted, upper, followsLinks: false)),
+        var mount => MemoryKindOf(mount),
+    };
+
+    private static string? MemoryKindOf(Mount? mount) => mount?.Type is "tmpfs" or "ramfs" ? mount.Type : null;
+
     private static string[] Lines(string path) =>
         !Ambient.IsSimulated && File.Exists(path) ? File.ReadAllLines(path) : [];
 
     /// <summary>The deepest mount above the directory. A later one hides an earlier one at the same point.</summary>
-    private static Mount? Holder(string[] table, string directory)
+    private static Mount? Holder(string[] table, string directory, bool followsLinks = true)
     {
-        string path = Resolve(Path.GetFullPath(directory)) + "/";
+        string path = (followsLinks ? Resolve(Path.GetFullPath(directory)) : directory) + "/";
         return table.Select(static line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
             .Where(static fields => fields is [[not '#', ..], ['/', ..], _, ..])
-            .Select(static it => new Mount(Normalize(it[1]), it[2]))
+            .Select(static it => new Mount(Normalize(it[1]), it[2], it.ElementAtOrDefault(3)?.Split(',') ?? []))
             .Where(mount => path.StartsWith(mount.Point.TrimEnd('/') + "/", StringComparison.Ordinal))
             .OrderBy(static mount => mount.Point.Length).LastOrDefault();
     }
@@ -54,5 +65,5 @@ internal sealed record MountTable(string[] Declared, string[] Mounted)
         return entry.LinkTarget is null ? entry.FullName : Resolve(entry.ResolveLinkTarget(true)!.FullName);
     }
 
-    private sealed record Mount(string Point, string Type);
+    private sealed record Mount(string Point, string Type, string[] Options);
 }

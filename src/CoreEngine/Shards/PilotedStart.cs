@@ -34,8 +34,8 @@ internal sealed class PilotedStart(EngineOptions options)
     /// <summary>Where the cluster's backups are kept, if anywhere, and how to start from a given one.</summary>
     internal (string? Directory, Func<string, string> Advice)? Backups { get; init; }
 
-    /// <summary>How to allow data in a container's own layer. Null if it is allowed.</summary>
-    internal string? ContainerRemedy { get; init; } = $"run '{options.FormatCommand}' first";
+    /// <summary>How to allow data in a container's own layer, or in memory. Null if it is allowed.</summary>
+    internal string? LossRemedy { get; init; } = $"run '{options.FormatCommand}' first";
 
     internal Func<MountTable> Mounts { get; init; } = MountTable.Read;
 
@@ -210,11 +210,18 @@ internal sealed class PilotedStart(EngineOptions options)
                 + "mounted. Mount it, or remove that line.");
         }
 
-        if (ContainerRemedy is not null && mounts.IsInContainerLayer(options.Directory))
+        if (LossRemedy is not null && mounts.IsInContainerLayer(options.Directory))
         {
             throw new EngineOpenException(
                 $"The data directory {options.Directory} is not on a volume, so it would be deleted with the "
-                + $"container. Mount a volume there. For data that may be lost, {ContainerRemedy}.");
+                + $"container. Mount a volume there. For data that may be lost, {LossRemedy}.");
+        }
+
+        if (LossRemedy is not null && mounts.FindVolatile(options.Directory) is { } kind)
+        {
+            throw new EngineOpenException(
+                $"The data directory {options.Directory} is on {kind}, so a reboot would lose acknowledged writes. "
+                + $"Choose a directory on a disk. For data that may be lost, {LossRemedy}.");
         }
     }
 

@@ -2,12 +2,13 @@ using System;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Settings;
 
 namespace CoreEngine.Hosting;
 
 /// <summary>This replica's periodic backups, read from <c>CoreEngine:Backups</c>. Set one of <see cref="Directory"/>,
 /// <see cref="UploadAs"/> and <see cref="Upload"/>.</summary>
-public sealed record BackupSchedule
+public sealed record BackupSchedule : IConfigurable
 {
     /// <summary>Where the files go. Replicas may share it: each counts and deletes only its own files.</summary>
     public string? Directory { get; init; }
@@ -26,4 +27,6 @@ public sealed record BackupSchedule
 
     /// <summary>How many files stay in <see cref="Directory"/>, at least 1. The default is 24.</summary>
     public int Keep { get; init; } = 24;
+
+    bool IConfigurable.IsFromHost { get; set; }
 }

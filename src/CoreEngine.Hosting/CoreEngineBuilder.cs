@@ -53,6 +53,11 @@ public sealed class CoreEngineBuilder
 
     internal HashSet<string> Names { get; } = [];
 
+    internal List<string> Stores { get; } = [];
+
+    /// <summary>The groups of the host's own services, whose state may be lost.</summary>
+    internal List<string> OwnGroups { get; } = [];
+
     /// <summary>Adds a group. Inject it as <see cref="IGroup{TMachine}"/>, with its name as the service key if several
     /// groups have this type.</summary>
     /// <typeparam name="TMachine">The state machine. The container creates it as a singleton keyed by the name, unless
@@ -164,6 +169,7 @@ public sealed class CoreEngineBuilder
         RequireUnused(name);
         Groups.Add(name, configure);
         _ = Names.Add(name);
+        OwnGroups.Add(name);
         Services.AddKeyedSingleton(name, (_, _) => create())
             .AddKeyedSingleton(name, (provider, _) => HostedGroup.Open<TMachine>(provider, name))
             .AddKeyedSingleton(name, static (all, key) => all.GetRequiredKeyedService<HostedGroup>(key).Group);

@@ -70,7 +70,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
         HostSettings settings = services.GetRequiredService<HostSettings>();
         return settings.IsUnderTool ? Task.CompletedTask
-            : Leftovers.HandleAsync(_engine!, Stores, settings, logger, cancellationToken);
+            : new Leftovers(_engine!, settings).HandleAsync(logger, cancellationToken);
     }
 
     public Task StoppingAsync(CancellationToken cancellationToken)
@@ -90,7 +90,19 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     }
 
     internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) =>
-        Ambient.Block(Task.Run(() => OpenEngineAsync(settings, loggers)));
+        Ambient.Block(Task.Run(() => OpenUnlessRenamedAsync(settings, loggers)));
+
+    private static async Task<Engine> OpenUnlessRenamedAsync(HostSettings settings, ILoggerFactory loggers)
+    {
+        Engine engine = await OpenEngineAsync(settings, loggers).ConfigureAwait(false);
+        if (await new Leftovers(engine, settings).FindRenameAsync().ConfigureAwait(false) is not { } objection)
+        {
+            return engine;
+        }
+
+        await engine.DisposeAsync().ConfigureAwait(false);
+        throw new EngineOpenException(objection);
+    }
 
     private static async Task<Engine> OpenEngineAsync(HostSettings settings, ILoggerFactory loggers)
     {
@@ -143,7 +155,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         new PilotedStart(options)
         {
             Wait = settings.LoneStartWait,
-            ContainerRemedy = settings.FormatIfEmpty || settings.IsDevelopment ? null
+            LossRemedy = settings.FormatIfEmpty || settings.IsDevelopment ? null
                 : $"set {settings.Path}:FormatIfEmpty to true",
             Restore = settings.RestoreFrom is null ? null : () => InitializeAsync(settings, options, logger),
             Backups = (

@@ -41,7 +41,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
                 ? new HostedGroup(engine, await engine.OpenGroupAsync(name, machine, options).ConfigureAwait(false))
                 : throw new EngineOpenException(
                     $"Group '{name}' is stored with ID {ids[0]}, so ID {options.Group} would start an empty group. "
-                    + $"Set {prefix}Group to {ids[0]}{HostSettings.HintOfNewOptions(options)}.");
+                    + $"Set {prefix}Group to {ids[0]}.");
         }));
         opened.Group.HostStopping = services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
         return opened;

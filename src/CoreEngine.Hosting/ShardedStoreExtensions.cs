@@ -32,6 +32,7 @@ public static partial class CoreEngineExtensions
         }
 
         builder.ReplicaOnly.Add($"the sharded store '{name}', whose transactions need the caller to be a replica");
+        builder.Stores.Add(name);
         builder.Add(name, services => Open(services, name, options ?? new()));
         builder.Services.AddReplicaService(services => new StoreService(services, name));
         return builder;

@@ -8,12 +8,13 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
+using CoreEngine.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine;
 
 /// <summary>The settings of an engine, validated by <see cref="Engine.OpenAsync"/>.</summary>
-public sealed record EngineOptions
+public sealed record EngineOptions : IConfigurable
 {
     /// <summary>This replica's ID, as passed to <see cref="Engine.Format"/>.</summary>
     public required uint Replica { get; init; }
@@ -30,6 +31,8 @@ public sealed record EngineOptions
     /// stored address unchanged.</summary>
     /// <exception cref="ArgumentException">It is neither an IP endpoint nor a valid host name and port.</exception>
     public EndPoint? Advertise { get; init => field = IO.Transport.PeerAddress.Normalize(value); }
+
+    bool IConfigurable.IsFromHost { get; set; }
 
     /// <summary>Whether a host derived <see cref="Advertise"/> from its peers, and the user did not set it.</summary>
     internal bool IsAdvertiseDerived { get; init; }
@@ -287,7 +290,7 @@ public enum SnapshotCompression
 }
 
 /// <summary>The settings of a group.</summary>
-public sealed record GroupOptions
+public sealed record GroupOptions : IConfigurable
 {
     private static readonly ReplicationWindows DefaultWindows = new();
 
@@ -336,6 +339,8 @@ public sealed record GroupOptions
     /// default the next entries tell them, or a message a millisecond later. A follower's own proposals never wait.
     /// </summary>
     public bool NotifyFollowersEagerly { get; init; }
+
+    bool IConfigurable.IsFromHost { get; set; }
 
     internal int? KeyScale =>
         MaxIdempotencyKeys == 0 ? null : KeyCapacity.ScaleFor(MaxIdempotencyKeys);

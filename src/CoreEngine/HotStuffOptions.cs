@@ -1,9 +1,10 @@
 using System;
+using CoreEngine.Settings;
 
 namespace CoreEngine;
 
 /// <summary>The settings of a HotStuff group.</summary>
-public sealed record HotStuffOptions
+public sealed record HotStuffOptions : IConfigurable
 {
     /// <summary>The number of rounds after which the next member leads. The default, 0, keeps a leader until it fails.
     /// The value is permanent and must be equal on all replicas.</summary>
@@ -27,6 +28,8 @@ public sealed record HotStuffOptions
     /// <summary>Allows running without <see cref="EngineOptions.TransportSecurity"/>, for tests. Any local process can
     /// then pose as a member to read the log or stall the group. The default is false.</summary>
     public bool AllowUnauthenticatedPeers { get; init; }
+
+    bool IConfigurable.IsFromHost { get; set; }
 
     /// <summary>Keeps a deliberately faulty replica voting when it sees its own conflicting signatures.</summary>
     internal bool IgnoresRollback { get; init; }

@@ -48,8 +48,8 @@ public sealed class HotStuffHostingTests
         await cluster.StopAsync(1);
 
         replacement = GroupOptions.HotStuff(KeyFiles.Load(cluster.Root, 1), new() { AllowUnauthenticatedPeers = true });
-        Exception error = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
-        Assert.Matches("callback returns new GroupOptions.*ConfigureHotStuff", error.Message);
+        Exception error = await Assert.ThrowsAnyAsync<OptionsValidationException>(() => cluster.StartAsync(1));
+        Assert.Matches("Groups:a:Group is discarded.*callback returns new GroupOptions", error.Message);
     }
 
     [SimulatedTheory]

@@ -78,7 +78,9 @@ public sealed class InMemoryHostTests
                 "shop",
                 static () => new SqliteConnection("Data Source=:memory:"),
                 (effect, _, _) => Task.FromResult(delivered.TrySetResult(effect.Text)))
-            .AddGroup<Tally>("tally", static _ => GroupOptions.HotStuff(Ed25519Keys.Generate(1, 2, 3, 4)[2]))
+            .AddGroup<Tally>(
+                "tally",
+                static it => GroupOptions.HotStuff(Ed25519Keys.Generate(1, 2, 3, 4)[2]) with { Group = it.Group })
             .AddLocks()
             .AddDocument("carts")
             .AddShardedStore(options: new() { ReplicasPerGroup = 3, MapReplicas = [2, 3] }));

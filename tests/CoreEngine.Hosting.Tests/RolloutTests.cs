@@ -208,6 +208,60 @@ public sealed class RolloutTests : IAsyncLifetime
         Assert.Contains("'store', which the application still adds", error.Message, StringComparison.Ordinal);
     }
 
+    [SimulatedTheory]
+    [InlineData("group", "Dropped")]
+    [InlineData("document", "Dropped")]
+    [InlineData("store", "Delete")]
+    public async Task A_rename_stops_the_start_unless_the_old_name_is_given_up(string kind, string list)
+    {
+        string name = "old";
+        await using var cluster = new HostCluster(1, engine => _ = kind switch
+        {
+            "group" => engine.AddGroup<Tally>(name),
+            "document" => engine.AddDocument(name),
+            _ => engine.AddShardedStore(name),
+        });
+        await cluster.StartAllAsync();
+        await cluster.StopAsync(1);
+
+        // A refused start leaves nothing that would let the next one pass.
+        name = "new";
+        for (int attempt = 0; attempt < 2; attempt++)
+        {
+            Exception error = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
+            Assert.Matches("start 'new' empty.*stored 'old'.*CoreEngine:Dropped", error.Message);
+            await cluster.DiscardAsync(1);
+        }
+
+        cluster.Settings[$"{list}:0"] = "old";
+        await cluster.StartAllAsync();
+        await cluster.StopAsync(1);
+        cluster.Settings.Remove($"{list}:0");
+        await cluster.StartAllAsync();
+    }
+
+    [SimulatedFact]
+    public async Task New_options_from_a_callback_stop_the_start_if_they_discard_something()
+    {
+        Func<GroupOptions, GroupOptions> configure = static _ => new();
+        await using var cluster = new HostCluster(1, engine => engine.AddGroup<Tally>("main", configure));
+        await RefusedAsync("Groups:main:Group is discarded.*Group = 1");
+
+        configure = static _ => new() { Group = 7 };
+        cluster.Settings["Groups:main:DigestEvery"] = "5";
+        await RefusedAsync("Groups:main:DigestEvery is discarded");
+
+        configure = static options => options with { Group = 1 };
+        await cluster.StartAllAsync();
+        Assert.Equal(1u, cluster.Group<Tally>().Group.Number);
+
+        async Task RefusedAsync(string pattern)
+        {
+            Assert.Matches(pattern, (await Assert.ThrowsAnyAsync<Exception>(() => cluster.StartAsync(1))).Message);
+            await cluster.DiscardAsync(1);
+        }
+    }
+
     private void AddRelease(CoreEngineBuilder engine)
     {
         _ = engine.AddGroup<Tally>("main").Services.AddSingleton<ILoggerProvider>(_log);

@@ -56,7 +56,7 @@ internal sealed class InstanceCluster : IDisposable
         CredentialFiles tls = _certificates.Of(id);
         string[] settings =
         [
-            $"Cluster={Name}", "Replicas=3", $"Replica={(id == PeerName.Client ? "none" : id)}",
+            $"Cluster={Name}", "Replicas=3", $"Replica={(id == PeerName.Client ? "none" : id)}", "FormatIfEmpty=true",
             $"Directory={_home}/{{id}}", $"Address=127.0.0.{{id}}:{_ports[0].Port}",
             $"ClientAddress=127.0.0.{{id}}:{_ports[1].Port}", $"TransportSecurity:CertificateFile={tls.Certificate}",
             $"TransportSecurity:KeyFile={tls.Key}", $"TransportSecurity:TrustFile={tls.Trust}",

@@ -77,6 +77,7 @@ internal sealed class CounterService(string directory, bool isBare) : IDisposabl
         "dotnet", HttpRows.PathOf(HttpRows.Web), $"--urls=http://{_addresses[id - 1]}",
         $"--contentRoot={Path.GetDirectoryName(HttpRows.PathOf(HttpRows.Web))}",
         "--Logging:LogLevel:Default=Warning", isBare ? "--Bare=true" : "--Counter=true",
+        "--CoreEngine:FormatIfEmpty=true",
         "--CoreEngine:Cluster=cost", $"--CoreEngine:Replicas={Instances}", $"--CoreEngine:Replica={id}",
         $"--CoreEngine:Address=127.0.0.{{id}}:{_addresses[^1].Port}", $"--CoreEngine:Directory={directory}/{{id}}",
     ];

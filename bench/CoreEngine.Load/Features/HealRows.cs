@@ -63,7 +63,7 @@ internal sealed class HealRows(FeatureRun run) : IAsyncDisposable
             Listen = (IPEndPoint)_layout.PeerOf(id).EndPoint,
             Peers = [.. _layout.PeersWith(id).Where(peer => peer.Replica != id)],
         });
-        _engines[id] = await new PilotedStart(options).OpenAsync(run.Stop);
+        _engines[id] = await new PilotedStart(options) { LossRemedy = null }.OpenAsync(run.Stop);
         _groups[id] = await _engines[id].OpenGroupAsync(
             ReplicaSettings.Group, new LedgerMachine(stateBytes), GroupOptions.Raft(), run.Stop);
     }

@@ -98,7 +98,7 @@ internal sealed class WebHosts(Stage stage)
         WebApplicationBuilder builder = CreateBuilder();
         string[] settings =
         [
-            "Cluster=width", "Replicas=3", $"Replica={replica}", $"Directory={_home}/{{id}}",
+            "Cluster=width", "Replicas=3", $"Replica={replica}", $"Directory={_home}/{{id}}", "FormatIfEmpty=true",
             $"Address=127.0.0.{{id}}:{_ports[0].Port}", $"ClientAddress=127.0.0.{{id}}:{_ports[1].Port}",
         ];
         _ = builder.Configuration.AddCommandLine([.. settings.Select(static setting => $"CoreEngine:{setting}")]);

@@ -20,7 +20,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     {
         var options = new EngineOptions { Replica = 0, Directory = "", Listen = NoListen, Peers = [.. ReadPeers()] };
         options = Bind(options, otherKeys);
-        options = ApplyLayout(configure?.Invoke(options) ?? options);
+        options = ApplyLayout(binder.Configure(section, options, configure, [.. otherKeys, "Replicas", "Address"]));
         binder.Require(options.Replica > 0, section, "Replica", "is required: this replica's ID, from 1");
         binder.Require(options.Directory is not "", section, "Directory", "is required: this replica's data directory");
         binder.Require(
@@ -53,7 +53,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
         var options = new EngineOptions { Replica = 1, Directory = "", Listen = NoListen };
         string[] skipped = HostRole.IsClient(section) ? [nameof(options.Replica)] : [];
         options = Bind(options, [.. otherKeys, .. skipped]);
-        return configure?.Invoke(options) ?? options;
+        return binder.Configure(section, options, configure, [.. otherKeys, .. skipped, .. AddressKeys]);
     }
 
     /// <summary>Makes the paths absolute, and reports missing files.</summary>

@@ -21,7 +21,8 @@ internal sealed class HostSettings
     internal static readonly string[] OwnKeys =
     [
         nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile), nameof(Backups),
-        nameof(Delete), nameof(Groups), nameof(Documents), nameof(LoneStartWait), HostRole.ClientAddress,
+        nameof(Delete), nameof(Dropped), nameof(Groups), nameof(Documents), nameof(LoneStartWait),
+        HostRole.ClientAddress,
     ];
 
     private static readonly string[] GroupKeyNames = ["Protocol", "Keys", "HotStuff"];
@@ -44,7 +45,7 @@ internal sealed class HostSettings
             ?? Members.Founding.LoneStart.DefaultWait(DurationLimits.Apply(engine));
         binder.Require(LoneStartWait.TotalDays is >= 0 and <= 7, section, nameof(LoneStartWait), "must be 0 to 7d");
         AdminTokenFile = ReadPath(section.GetSection(nameof(AdminTokenFile)));
-        Delete = [.. binder.Children(section.GetSection(nameof(Delete))).Select(binder.Get<string>).OfType<string>()];
+        (Delete, Dropped) = (ReadNames(nameof(Delete)), ReadNames(nameof(Dropped)));
         IConfigurationSection cluster = section.GetSection(nameof(engine.Cluster));
         bool isNamed = binder.Get<ClusterId>(cluster) == engine.Cluster && !Guid.TryParse(cluster.Value, out _);
         ClusterName = isNamed ? cluster.Value : null;
@@ -92,6 +93,15 @@ internal sealed class HostSettings
     /// <summary>The groups, documents and stores to delete at startup.</summary>
     internal string[] Delete { get; }
 
+    /// <summary>The groups, documents and stores that the application has dropped, and not renamed.</summary>
+    internal string[] Dropped { get; }
+
+    /// <summary>The groups, documents and stores that it adds, without those that hold none of its data.</summary>
+    internal string[] Added { get; private init; } = [];
+
+    /// <summary>The stores that it adds.</summary>
+    internal string[] Stores { get; private init; } = [];
+
     /// <summary>Null if the cluster is configured by its ID.</summary>
     internal string? ClusterName { get; }
 
@@ -115,6 +125,8 @@ internal sealed class HostSettings
         {
             IsDevelopment = environment?.IsDevelopment() == true,
             KeyRing = builder.Shared.Find(static it => it.Kind == ServiceKind.Keys)?.Name,
+            Added = [.. builder.Names.Except(builder.OwnGroups)],
+            Stores = [.. builder.Stores],
         };
         binder.RequireKnownKeys(section.GetSection(nameof(Groups)), builder.Groups.Keys);
         binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);
@@ -170,10 +182,8 @@ internal sealed class HostSettings
     internal static uint IdOf(string name) =>
         BinaryPrimitives.ReadUInt32BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))) >> 2 | 1u << 30;
 
-    /// <summary>Explains a conflict of IDs that no setting can resolve, because the callback discards it.</summary>
-    internal static string HintOfNewOptions(GroupOptions options) => options.Group != GroupOptions.Raft().Group ? ""
-        : ". If the group's callback returns new GroupOptions, it discards the ID and all other settings: return "
-            + "'options with { ... }' instead, and set HotStuffOptions with ConfigureHotStuff";
+    private string[] ReadNames(string key) =>
+        [.. _binder.Children(_section.GetSection(key)).Select(_binder.Get<string>).OfType<string>()];
 
     private GroupOptions ReadGroup(
         string name, Func<GroupOptions, GroupOptions>? configure, Func<HotStuffOptions, HotStuffOptions>? tune)
@@ -181,8 +191,14 @@ internal sealed class HostSettings
         IConfigurationSection section = _section.GetSection($"Groups:{name}");
         bool isHotStuff = _binder.Get<ProtocolName>(section.GetSection("Protocol")) == ProtocolName.HotStuff;
         GroupOptions options = ReadProtocol(section, isHotStuff) with { Group = IdOf(name) };
-        options = _binder.Bind(section, options, GroupKeyNames);
-        options = configure?.Invoke(options) ?? options;
+        options = _binder.Configure(section, _binder.Bind(section, options, GroupKeyNames), configure);
+        _binder.Require(
+            ((IConfigurable)options).IsFromHost || options.Group != GroupOptions.Raft().Group,
+            section,
+            nameof(options.Group),
+            "is discarded, because the group's callback returns new GroupOptions. Return 'options with { ... }' "
+            + "instead, or copy options.Group. If the group has already run this way, its ID is 1: keep that with "
+            + "'options with { Group = 1 }'");
         if (Test is not null)
         {
             options = TestReplica.Adapt(options, isHotStuff || SettingsBinder.IsSet(section.GetSection("Keys")));
@@ -190,14 +206,16 @@ internal sealed class HostSettings
         else if (isHotStuff || options.Byzantine is not null)
         {
             _hotStuffGroups++;
-            options = tune is not null && options.Byzantine is { } it ? options with { Byzantine = tune(it) } : options;
+            options = tune is not null && options.Byzantine is { } it
+                ? options with { Byzantine = _binder.Configure(section.GetSection("HotStuff"), it, tune) }
+                : options;
         }
         else
         {
             _binder.Require(tune is null, section, "Protocol", "must be HotStuff, because of ConfigureHotStuff");
         }
 
-        Claim(options.Group, name, section.GetSection(nameof(options.Group)), HintOfNewOptions(options));
+        Claim(options.Group, name, section.GetSection(nameof(options.Group)));
         _binder.Require(
             options.Shard is not { } shard || (shard >= 0 && shard < Engine.Shards),
             section,
@@ -252,7 +270,7 @@ internal sealed class HostSettings
     {
         IConfigurationSection section = _section.GetSection($"Documents:{name}");
         DocumentOptions options = _binder.Bind(section, new DocumentOptions { Number = IdOf(name) });
-        options = configure?.Invoke(options) ?? options;
+        options = _binder.Configure(section, options, configure);
         Claim(options.Number, name, section.GetSection(nameof(options.Number)));
         _binder.Require(options.Number > 0, section, nameof(options.Number), "must be 1 or more");
         _binder.Validate(section, () => OptionsCheck.Verify(name, options with { Number = 1 }));
@@ -263,7 +281,7 @@ internal sealed class HostSettings
     {
         IConfigurationSection section = _section.GetSection(nameof(Backups));
         BackupSchedule schedule = _binder.Bind(section, new BackupSchedule());
-        schedule = configure?.Invoke(schedule) ?? schedule;
+        schedule = _binder.Configure(section, schedule, configure);
         string? directory = FullPath(section.GetSection(nameof(schedule.Directory)), schedule.Directory);
         int targets = new object?[] { directory, schedule.Upload, schedule.UploadAs }.OfType<object>().Count();
         bool isOn = targets > 0;
@@ -286,12 +304,11 @@ internal sealed class HostSettings
     private string? FullPath(IConfigurationSection setting, string? text) =>
         (Test is null ? _binder.FullPath(setting, text) : _binder.UncheckedPath(text)) is [_, ..] path ? path : null;
 
-    private void Claim(uint id, string name, IConfigurationSection setting, string hint = "")
+    private void Claim(uint id, string name, IConfigurationSection setting)
     {
         if (!_names.TryAdd(id, name))
         {
-            _binder.Fail(
-                setting, $"is {id}, which is also the ID of '{_names[id]}'; set an ID for the newer of them{hint}");
+            _binder.Fail(setting, $"is {id}, which is also the ID of '{_names[id]}'; set an ID for the newer of them");
         }
     }
 

@@ -32,6 +32,27 @@ internal sealed class SettingsBinder(string? contentRoot)
 
     internal void Fail(IConfigurationSection setting, string error) => _errors.TryAdd(setting.Path, error);
 
+    /// <summary>Runs the application's callback. New options in place of a copy would silently lose the settings.
+    /// </summary>
+    /// <param name="otherKeys">The section's keys that the options do not hold.</param>
+    internal T Configure<T>(IConfigurationSection section, T options, Func<T, T>? configure, params string[] otherKeys)
+        where T : class, IConfigurable
+    {
+        options.IsFromHost = true;
+        T result = configure?.Invoke(options) ?? options;
+        foreach (IConfigurationSection setting in result.IsFromHost ? [] : section.GetChildren().Where(IsSet))
+        {
+            Require(
+                otherKeys.Contains(setting.Key, StringComparer.OrdinalIgnoreCase),
+                section,
+                setting.Key,
+                $"is discarded, because a callback returns new {typeof(T).Name}. Return 'options with {{ ... }}' "
+                + "instead, or remove the setting");
+        }
+
+        return result;
+    }
+
     internal bool HasFailed(IConfigurationSection section) =>
         _errors.Keys.Any(key => key.StartsWith(section.Path, StringComparison.OrdinalIgnoreCase));
 

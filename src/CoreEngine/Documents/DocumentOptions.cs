@@ -1,11 +1,12 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Settings;
 
 namespace CoreEngine;
 
 /// <summary>Options for opening a document.</summary>
-public sealed record DocumentOptions
+public sealed record DocumentOptions : IConfigurable
 {
     /// <summary>The document's ID, from 1. It must be the same on every replica and differ from all group
     /// IDs.</summary>
@@ -57,4 +58,6 @@ public sealed record DocumentOptions
     /// longer. Each replica measures the lock from when it learns of the removal or restarts. Use the same value on
     /// every replica, and do not change it during a removal.</remarks>
     public TimeSpan RightsLease { get; init; } = TimeSpan.FromMinutes(10);
+
+    bool IConfigurable.IsFromHost { get; set; }
 }

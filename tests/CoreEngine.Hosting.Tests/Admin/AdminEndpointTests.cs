@@ -339,8 +339,11 @@ public sealed class AdminEndpointTests : IDisposable
     {
         await using HostCluster cluster = WithToken(1, static add => add.AddGroup<Tally>("a").AddGroup<SqlRunner>(
             "b",
-            static _ => GroupOptions.HotStuff(
-                Crypto.Ed25519Keys.Generate(1)[0], new() { AllowUnauthenticatedPeers = true })));
+            static it => GroupOptions.HotStuff(
+                Crypto.Ed25519Keys.Generate(1)[0], new() { AllowUnauthenticatedPeers = true }) with
+            {
+                Group = it.Group,
+            }));
         await cluster.PrepareHotStuffAsync("a");
         await cluster.StartAllAsync();
         await File.WriteAllTextAsync(Path.Combine(cluster.Root, "replica-1.2.key"), "not a key");

@@ -152,6 +152,7 @@ internal sealed class OperatedSample(string name, string root)
             ["CoreEngine:Replicas"] = $"{_replicas}",
             ["CoreEngine:Address"] = $"127.0.4.{{id}}:{_port}",
             ["CoreEngine:Directory"] = Path.Combine(root, $"replica-{id}"),
+            ["CoreEngine:FormatIfEmpty"] = "true",
             ["CoreEngine:Shards"] = $"{shards}",
             ["CoreEngine:SegmentBytes"] = "1048576",
             ["CoreEngine:ProposalTimeout"] = "1m",

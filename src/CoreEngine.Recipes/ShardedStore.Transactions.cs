@@ -37,7 +37,8 @@ public sealed partial class ShardedStore
         _levels.GetAsync(key, level, cancellationToken);
 
     /// <summary>Reads a key so that it includes what the context's client has written and read, from the nearest
-    /// copy if possible, and records the result in the context.</summary>
+    /// copy if possible, and records the result in the context. Without a position, the read is linearizable.
+    /// </summary>
     /// <returns>The value or null; or the refusal, which is NoHistory for a position from before a restore.</returns>
     /// <exception cref="StoreException">The key is too long.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>

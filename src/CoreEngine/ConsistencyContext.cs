@@ -69,7 +69,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
     public bool TryJoin(ReadOnlySpan<char> text) => Join(text) is null;
 
     /// <summary>The level that includes what the client has written to or read from a group: AtLeast its position,
-    /// Local without one, or Linearizable if the position may have been dropped.</summary>
+    /// or Linearizable without one.</summary>
     /// <remarks>A position from before a restore is refused with NoHistory and left out of the text, so that the
     /// client's next request succeeds.</remarks>
     /// <exception cref="ArgumentException">The group belongs to another cluster.</exception>
@@ -251,9 +251,9 @@ public sealed class ConsistencyContext(ClusterId cluster)
     {
         lock (_lock)
         {
-            return Find(new(PositionKind.Group, id), history) is { } known ? Read.AtLeast(known.Log)
-                : _positions.HasDropped(PositionKind.Group) ? Read.Linearizable
-                : Read.Local;
+            return Find(new(PositionKind.Group, id), history) is { } known
+                ? Read.AtLeast(known.Log)
+                : Read.Linearizable;
         }
     }
 

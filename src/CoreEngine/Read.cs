@@ -173,8 +173,8 @@ public readonly record struct Read
     /// <paramref name="maxAge"/> old, and sets <see cref="ReadResult.IsDegraded"/>. Otherwise the refusal
     /// stands.</summary>
     /// <remarks>It replaces an earlier fallback. After such a read, the replica keeps its age known with four quorum
-    /// rounds per <paramref name="maxAge"/>, for a thousand times that age. <see cref="Local"/>, which a context gives
-    /// a client without a position, becomes <see cref="Stale(TimeSpan)"/>, so that the age bounds it.</remarks>
+    /// rounds per <paramref name="maxAge"/>, for a thousand times that age. <see cref="Local"/>
+    /// becomes <see cref="Stale(TimeSpan)"/>, so that the age bounds it.</remarks>
     /// <exception cref="ArgumentOutOfRangeException">The age is not positive, or longer than a year.</exception>
     public Read OrStale(TimeSpan maxAge)
     {

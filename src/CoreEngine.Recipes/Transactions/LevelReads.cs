@@ -57,8 +57,8 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             bool isUnknown = context.HasDroppedStore || (hasHistory && position.History != router.History);
             TimeSpan left = maxWait - router.Time.GetElapsedTime(start);
             var caller = new Caller(HasContext: true, isUnknown ? ulong.MaxValue : hasPosition ? position.Index : null);
-            (result, validFrom) =
-                await ReadAsync(key, level ?? Read.Local, caller, left, cancellationToken).ConfigureAwait(false);
+            Read wanted = level ?? (hasPosition ? Read.Local : Read.Linearizable);
+            (result, validFrom) = await ReadAsync(key, wanted, caller, left, cancellationToken).ConfigureAwait(false);
         }
 
         await client.RevealAsync(validFrom, cancellationToken).ConfigureAwait(false);

@@ -32,6 +32,10 @@ public sealed class ContextTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await _engines.DisposeAsync();
 
     [Fact]
+    public void A_client_without_a_position_reads_as_it_would_without_a_context() =>
+        Assert.Equal(Read.Linearizable, new ConsistencyContext(Cluster).For(_group));
+
+    [Fact]
     public void The_text_format_is_fixed()
     {
         var context = new ConsistencyContext(Cluster);

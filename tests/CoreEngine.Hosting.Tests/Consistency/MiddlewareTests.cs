@@ -46,7 +46,7 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_cut_off_instance_is_stale_without_the_header_and_never_with_it()
+    public async Task A_cut_off_instance_is_stale_only_for_a_document_without_the_header()
     {
         await using var memory = await InMemoryCluster.StartAsync(
             3, static options => options with { ProposalTimeout = TimeSpan.FromMinutes(1) });
@@ -57,7 +57,7 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
         // The proxy visits instances 1, 2 and 3 in turn, so every third request reaches the one that is cut off.
         string? first = (await farm.PostAsync("/group/a")).Token;
         string? token = (await farm.PostAsync("/document/a", first)).Token;
-        Assert.Equal("0", (await farm.GetAsync("/group/a")).Body);
+        Assert.Equal("NoLeader", (await farm.GetAsync("/group/a")).Body);
         Assert.Equal("1", (await farm.GetAsync("/document/a", token)).Body);
         Assert.Equal("1", (await farm.GetAsync("/group/a", token)).Body);
         Assert.Equal("0", (await farm.GetAsync("/document/a")).Body);

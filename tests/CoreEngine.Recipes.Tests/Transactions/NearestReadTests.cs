@@ -29,7 +29,11 @@ public sealed class NearestReadTests
         ReadResult point = (await reader.Reads.GetAsync("a", Lax)).Point;
         Assert.Equal((RecencyKind.Bounded, Scope.Object), (point.Guarantee.Recency.Kind, point.Guarantee.Scope));
         Assert.InRange(point.Age!.Value.TotalSeconds, 10, 11);
-        Assert.Equal(100, Number((await reader.Reads.GetAsync("a", new ConsistencyContext(default))).Value));
+
+        // A client without a position gets the default level, unless it asks for less.
+        Assert.False((await reader.Reads.GetAsync("a", new ConsistencyContext(default))).IsGranted);
+        QueryResult<byte[]> local = await reader.Reads.GetAsync("a", new ConsistencyContext(default), Read.Local);
+        Assert.Equal(100, Number(local.Value));
     });
 
     [Theory]

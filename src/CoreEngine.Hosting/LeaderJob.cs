@@ -2,8 +2,11 @@ using System;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Caching;
 using CoreEngine.IO;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Recipes.Locks;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
@@ -114,6 +117,12 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
             await using (scope.ConfigureAwait(false))
             {
                 var job = (ILeaderService)scope.ServiceProvider.GetRequiredService(service);
+
+                // Singletons that the constructor has started outlive the term. So do the shared loops of locks and
+                // caches, which the first caller may start.
+                JobFence.Current = _group.Runtime.Machine is LockStateMachine or CacheMachine
+                    ? null
+                    : new(_group.Runtime.Context.Shard, _group.Number, leadership.FencingToken);
                 await job.RunAsync(leadership, term).ConfigureAwait(false);
                 return null;
             }

@@ -329,7 +329,8 @@ public enum RefusalCode : byte
     /// <summary>The command uses a member or kind that a replica's release lacks. Argument: that replica.</summary>
     NotDeployed = 180,
 
-    /// <summary>This replica's release cannot apply an entry. Argument: its index.</summary>
+    /// <summary>This replica's release cannot apply an entry, or its state differs from the leader's. Argument: the
+    /// entry's index.</summary>
     ReplicaPaused = 181,
 
     /// <summary>Serializing would lose or change a part of the command.</summary>

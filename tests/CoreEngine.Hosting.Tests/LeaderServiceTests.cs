@@ -11,6 +11,18 @@ using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
 
+[Replicated]
+internal sealed partial class Terms
+{
+    private readonly Table<int, ulong> _terms = [];
+
+    [Command]
+    public ulong Record(CommandContext context) => _terms[_terms.Count] = context.Term;
+
+    [Query]
+    public ulong[] All() => [.. _terms.Values];
+}
+
 public sealed class LeaderServiceTests
 {
     [Fact]
@@ -143,6 +155,67 @@ public sealed class LeaderServiceTests
         Assert.Single(runs, run => run.Replica == hung);
         release.SetResult();
         await cluster.StartAllAsync();
+    }
+
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_jobs_commands_take_effect_only_in_its_term(bool leadsAgain)
+    {
+        var script = new Overstay();
+        await using var cluster = new HostCluster(3, it => it.AddGroup<Terms>("a").AddGroup<Tally>("b")
+            .AddLeaderService<Overstaying>("a").Services.AddSingleton(script));
+        await cluster.StartAllAsync();
+        (uint first, ulong token) = await script.Started.Task;
+        IGroup<Terms> terms = cluster.Group<Terms>((int)first);
+        foreach (uint leader in leadsAgain ? [(first % 3) + 1, first] : (uint[])[(first % 3) + 1])
+        {
+            await UntilAsync(async () =>
+                (await terms.Group.TransferLeadershipAsync(leader, TimeSpan.FromSeconds(5))).IsDone);
+        }
+
+        script.Resumed.SetResult();
+        Receipt[] late = await script.Ended.Task;
+        Assert.All(late[..^1], static it => Assert.Contains("its term is over", it.Refusal.Statement));
+        Assert.Equal(Model.Outcome.Committed, late[^1].Outcome);
+        ulong now = (await terms.RecordAsync()).Reply;
+        Assert.Equal([token, now], (await terms.AllAsync()).Value!);
+    }
+
+    internal sealed class Overstay
+    {
+        internal TaskCompletionSource<(uint, ulong)> Started { get; } = new();
+
+        internal TaskCompletionSource Resumed { get; } = new();
+
+        internal TaskCompletionSource<Receipt[]> Ended { get; } = new();
+    }
+
+    /// <summary>The first run sends commands after its term, in each way. The last one is for another group.</summary>
+    internal sealed class Overstaying(Engine engine, IGroup<Terms> terms, IGroup<Tally> other, Overstay script)
+        : ILeaderService
+    {
+        public async Task RunAsync(Leadership leadership, CancellationToken cancellationToken)
+        {
+            if (script.Started.Task.IsCompleted)
+            {
+                return;
+            }
+
+            CancellationToken none = CancellationToken.None;
+            _ = (await terms.RecordAsync(none)).EnsureSuccess();
+            await using Session session = await terms.Group.OpenSessionAsync(cancellationToken: none);
+            script.Started.SetResult((engine.Replica, leadership.FencingToken));
+            await script.Resumed.Task;
+            script.Ended.SetResult(
+            [
+                (await terms.RecordAsync(none)).Receipt,
+                (await terms.RecordAsync(IdempotencyKey.Of("late", TimeSpan.FromMinutes(1)), none)).Receipt,
+                (await terms.RecordAsync(session, none)).Receipt,
+                (await Task.Run(async () => await terms.RecordAsync(none), none)).Receipt,
+                (await other.ProposeAsync(new Add("a"), none)).Receipt,
+            ]);
+        }
     }
 
     /// <summary>Fails until it has been tried on three replicas.</summary>

@@ -85,7 +85,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         source.Cell.Level = level;
         source.Cell.Mode = terms.Mode;
         source.Cell.IsSampled = terms.Identity.Kind != EntryFlags.SessionControl && IsSampled(source.Correlation);
-        QueueMarks marks = QueueMarks.None;
+        QueueMarks marks = Fence(terms.Identity.Kind, source.Correlation);
         if (terms.Identity.Kind == EntryFlags.Key || CallDeadline.IsSet)
         {
             CallDeadline.Attach(_slots.Group, source);
@@ -149,7 +149,8 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         ref ProposalCell cell = ref _slots.CellOf(correlation);
         cell.Level = level;
         cell.IsSampled = IsSampled(correlation);
-        if (!Compressor.TryEnqueue(_queue, correlation, default, command, level))
+        QueueMarks marks = Fence(EntryFlags.None, correlation);
+        if (!Compressor.TryEnqueue(_queue, correlation, default, command, level, marks))
         {
             cell.Stage = ProposalStage.Free;
             _slots.Return(ticket.Slot);
@@ -296,6 +297,12 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         _monitor?.RefusedAtOnce(_context.Name, Receipts.Refused(refusal));
         return false;
     }
+
+    /// <summary>A job's session may still be kept alive and closed after its term.</summary>
+    private QueueMarks Fence(EntryFlags kind, ulong correlation) =>
+        JobFence.Current is { } job && kind != EntryFlags.SessionControl && job.TryAttach(_slots.Group, correlation)
+            ? QueueMarks.Tracked
+            : QueueMarks.None;
 
     private bool IsSampled(ulong correlation) => _monitor is not null && _monitor.BeginProposal(correlation);
 

@@ -60,7 +60,7 @@ internal static class Ingress
                 break;
             }
 
-            if (TryScreenOut(loop, group, batch, isRetry, deadline))
+            if (TryFence(group, ref batch, isRetry) || TryScreenOut(loop, group, batch, isRetry, deadline))
             {
                 return true;
             }
@@ -201,6 +201,22 @@ internal static class Ingress
     }
 
     private static bool HasWaiting(GroupRuntime group) => group.Queue.Bytes > 0 || group.Proposals.HasRetries;
+
+    /// <summary>Refuses the first proposals if their job's term is over. Otherwise ends the batch before such ones.
+    /// </summary>
+    private static bool TryFence(GroupRuntime group, ref Span<byte> batch, bool isRetry)
+    {
+        Refusal refusal = default;
+        batch = group.Proposals.HasJobs ? batch[..JobFence.Split(group.Proposals, batch, out refusal)] : batch;
+        if (refusal.Code == RefusalCode.None)
+        {
+            return false;
+        }
+
+        group.QueueHeldSince = 0;
+        Refuse(group, batch, isRetry, refusal);
+        return true;
+    }
 
     /// <summary>Refuses a batch that is late, or everything if the log is full.</summary>
     private static bool TryScreenOut(

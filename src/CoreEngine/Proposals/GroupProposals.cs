@@ -57,6 +57,9 @@ internal sealed class GroupProposals
     /// <summary>Some proposal has had a <see cref="CallDeadline"/>. Its caller sets this before the enqueue.</summary>
     internal bool HasCallDeadlines { get; set; }
 
+    /// <summary>The same for a <see cref="JobFence"/>.</summary>
+    internal bool HasJobs { get; set; }
+
     /// <summary>While a batch is submitted, its own deadline if it has one; otherwise 0.</summary>
     internal long BatchDeadline { get; set; }
 

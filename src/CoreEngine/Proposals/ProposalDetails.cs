@@ -41,6 +41,10 @@ internal sealed class ProposalDetails
     /// <summary>The last <see cref="CallDeadline"/> in this slot, and the proposal to which it applies.</summary>
     internal (ulong Correlation, long Deadline) Call { get; set; }
 
+    /// <summary>The term of the last <see cref="JobFence"/> in this slot, and the proposal to which it applies.
+    /// </summary>
+    internal (ulong Correlation, ulong Term) Job { get; set; }
+
     /// <summary>The index of its newest entry. A retried proposal may be in the log more than once.</summary>
     internal ulong LastIndex { get; set; }
 

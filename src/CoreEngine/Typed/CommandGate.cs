@@ -71,11 +71,13 @@ internal abstract class CommandGate(int waitingMax)
             return;
         }
 
-        long deadlineNs = CallDeadline.CurrentNs;
+        (long deadlineNs, JobFence? job) = (CallDeadline.CurrentNs, JobFence.Current);
         Defer(outcome =>
         {
             using var deadline = new CallDeadline(deadlineNs);
+            (JobFence? outer, JobFence.Current) = (JobFence.Current, job);
             call(outcome);
+            JobFence.Current = outer;
         });
         group.Control.RequestArrived();
     }

@@ -18,6 +18,9 @@ internal enum CommandKind : byte
 
     /// <summary>An application's command whose limits include a key's share.</summary>
     ApplicationWithShare = 6,
+
+    /// <summary>0.6.0 does not know it.</summary>
+    AcceptLoss = 7,
 }
 
 /// <summary>A dispatcher's term, and the number of rewinds that it knows. Its commands count only while both are
@@ -50,7 +53,8 @@ internal abstract record ControlCommand
 
     /// <summary>Whether bytes start as a control command does.</summary>
     internal static bool IsControl(ReadOnlySpan<byte> bytes) => bytes.StartsWith(Prefix)
-        && bytes[Prefix.Length..] is [>= (byte)CommandKind.Report and <= (byte)CommandKind.Discard, ..];
+        && bytes[Prefix.Length..] is [var kind, ..]
+        && (CommandKind)kind is (>= CommandKind.Report and <= CommandKind.Discard) or CommandKind.AcceptLoss;
 
     /// <summary>Returns null for anything but a valid control command.</summary>
     internal static ControlCommand? Parse(ReadOnlySpan<byte> bytes)
@@ -70,6 +74,7 @@ internal abstract record ControlCommand
             CommandKind.Attest => Attest.Read(ref reader),
             CommandKind.Retry => new Unpark(EffectPosition.Read(ref reader), Discards: false),
             CommandKind.Discard => new Unpark(EffectPosition.Read(ref reader), Discards: true),
+            CommandKind.AcceptLoss => new AcceptLoss(EffectPosition.Read(ref reader)),
             _ => null,
         };
         return reader.IsComplete ? command : null;
@@ -166,6 +171,14 @@ internal abstract record ControlCommand
                 writer.WriteUInt64(hash.Fourth);
             }
         }
+    }
+
+    /// <summary>An operator has dealt with the lost effects that end at this position.</summary>
+    internal sealed record AcceptLoss(EffectPosition Last) : ControlCommand
+    {
+        private protected override CommandKind Kind => CommandKind.AcceptLoss;
+
+        private protected override void WriteFields(IBufferWriter<byte> writer) => Last.Write(writer);
     }
 
     /// <summary>An operator retries or discards a parked effect.</summary>

@@ -40,8 +40,8 @@ internal sealed class DeliveryHistory
     internal EffectPosition Newest =>
         _retained.Select(static effect => effect.Position).Append(_evicted.Position).Max();
 
-    /// <summary>From the latest rewind that could not cover everything.</summary>
-    internal LostRange Lost { get; private set; }
+    /// <summary>From the latest rewind that could not cover everything, until an operator accepts it.</summary>
+    internal LostRange Lost { get; set; }
 
     internal ulong Digest => unchecked(
         (((((_digest * 31) + (ulong)SinkCount) * 31) + (ulong)_evicted.SinkCount) * 31) + Rewinds + (ulong)Lost.Count

@@ -197,6 +197,9 @@ public sealed class EffectBacklog
                 case ControlCommand.Unpark unpark when _pending.Find(unpark.Position) is { Parking: not null } parked:
                     Unpark(parked, unpark.Discards);
                     break;
+                case ControlCommand.AcceptLoss accept when _history.Lost is { Count: > 0 } it && it.Last == accept.Last:
+                    _history.Lost = default;
+                    break;
                 default:
                     return command is ControlCommand.Attest attest && attest.Epoch == epoch;
             }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Concurrent;
 using System.Globalization;
-using System.IO;
 using System.Linq;
 using System.Net.Http;
 using System.Net.Http.Headers;
@@ -18,7 +17,6 @@ public sealed class HttpEffectSink : IEffectSink
     private const string Placeholder = "{key}";
     private const int EscapedKeyCharsMax = 2048;
     private const int HoldsMax = 4096;
-    private const int ExcerptBytesMax = 200;
 
     private static readonly HttpClient SharedClient = new(new SocketsHttpHandler
     {
@@ -119,32 +117,17 @@ public sealed class HttpEffectSink : IEffectSink
         _ => DeliveryStatus.Failed,
     };
 
-    /// <summary>The start of a body as printable text. A body that stalls or breaks gives what has arrived.</summary>
-    private static async Task<string> ReadExcerptAsync(HttpContent content, CancellationToken cancellationToken)
-    {
-        byte[] bytes = new byte[ExcerptBytesMax];
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Ambient.CancelAfter(limit, TimeSpan.FromSeconds(1));
-        await ReadAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return string.Concat(System.Text.Encoding.UTF8.GetString(bytes).Select(Printable)).Trim();
-
-        async Task ReadAsync()
-        {
-            Stream body = await content.ReadAsStreamAsync(limit.Token).ConfigureAwait(false);
-            _ = await body.ReadAtLeastAsync(bytes, bytes.Length, false, limit.Token).ConfigureAwait(false);
-        }
-    }
-
-    private static char Printable(char c) => char.GetUnicodeCategory(c)
-        is UnicodeCategory.Control or UnicodeCategory.Format ? ' ' : c;
-
-    private async Task<DeliveryResult> InterpretAsync(
-        Uri address, HttpResponseMessage response, CancellationToken cancellationToken)
+    /// <summary>A reason is logged and replicated, so it has none of the receiver's text, which may hold secrets.
+    /// </summary>
+    private DeliveryResult Interpret(Uri address, HttpResponseMessage response)
     {
         int code = (int)response.StatusCode;
         RetryConditionHeaderValue? retry = response.Headers.RetryAfter;
-        string phrase = string.Concat((response.ReasonPhrase ?? "").Select(Printable));
-        var result = new DeliveryResult(Classify(code), $"The endpoint returned {code} {phrase}.")
+
+        // Without the receiver's phrase, the response gives the standard one.
+        response.ReasonPhrase = null;
+        string status = $"{code} {response.ReasonPhrase}".TrimEnd();
+        var result = new DeliveryResult(Classify(code), $"The endpoint returned {status}.")
         {
             RetryAfter = retry?.Delta ?? (retry?.Date - (response.Headers.Date ?? Ambient.UtcNow)) ?? default,
 
@@ -156,9 +139,8 @@ public sealed class HttpEffectSink : IEffectSink
             Hold(address, result);
         }
 
-        string excerpt = await ReadExcerptAsync(response.Content, cancellationToken).ConfigureAwait(false);
         string wait = result.Hold.Ticks > 0 ? $" Retry-After holds it for {result.Hold.TotalSeconds:F0} s." : "";
-        return result with { Reason = $"{result.Reason}{wait} {excerpt}".TrimEnd() };
+        return result with { Reason = result.Reason + wait };
     }
 
     /// <summary>If the table is full, only the key waits.</summary>
@@ -218,7 +200,7 @@ public sealed class HttpEffectSink : IEffectSink
             return request.Method != method
                 ? new(DeliveryStatus.Failed, "A redirect dropped the payload. Use the endpoint's final address.")
                 : response.IsSuccessStatusCode ? DeliveryResult.Applied
-                : await InterpretAsync(address, response, cancellationToken).ConfigureAwait(false);
+                : Interpret(address, response);
         }
         catch (HttpRequestException error)
         {

@@ -67,9 +67,13 @@ internal sealed class GroupLog(ClusterId cluster, Group group) : IOutboxLog
             Outcome.Committed when reply[0] == (byte)CommandStatus.Applied => new(CommandStatus.Applied),
             Outcome.Committed when reply[0] == (byte)CommandStatus.Rejected => new(
                 CommandStatus.Rejected,
-                command is ControlCommand.Unpark
-                    ? "No parked effect has this ID. It may have been delivered, retried or discarded."
-                    : "Another leader has taken over."),
+                command switch
+                {
+                    ControlCommand.Unpark =>
+                        "No parked effect has this ID. It may have been delivered, retried or discarded.",
+                    ControlCommand.AcceptLoss => "No loss ends at this ID. Pass the LastId of OutboxStatus.Lost.",
+                    _ => "Another leader has taken over.",
+                }),
             Outcome.Committed => new(
                 CommandStatus.Rejected,
                 "The state machine ignored an outbox command. Pass every entry to EffectBacklog.TryApply first."),

@@ -16,6 +16,9 @@ public sealed class OutboxDispatcher : IAsyncDisposable
 {
     private const int ListMax = 10_000;
 
+    /// <summary>Below this feature level, a member may run 0.6.0.</summary>
+    private const int AcceptLossLevel = 8;
+
     private static readonly ConditionalWeakTable<Group, OutboxDispatcher> Running = [];
 
     private readonly IGroup<IOutboxMachine> _group;
@@ -69,8 +72,8 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     /// <summary>Why this replica's latest failed delivery failed, or null if none has.</summary>
     public string? LastFailure => _events.LastFailure;
 
-    /// <summary>What needs an operator's attention: a full backlog, or parked, full or overdue keys. Each text names
-    /// its cause and remedy, and goes away with the cause.</summary>
+    /// <summary>What needs an operator's attention: a full backlog, lost effects, or parked, full or overdue keys.
+    /// Each text names its cause and remedy, and goes away with the cause.</summary>
     public IReadOnlyList<string> Problems => _monitor.FindProblems(_options.OverdueAfter, LastFailure);
 
     /// <summary>Reads the size of the backlog, linearizably.</summary>
@@ -165,6 +168,30 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         (int, EffectPosition, ulong) Find(PendingEffects pending, DeliveryHistory history) =>
             pending.After(Effect.WellFormed(key), default).TakeWhile(it => through is null || it.Position <= through)
                 .Select((it, i) => (i + 1, it.Position, history.Rewinds)).LastOrDefault();
+    }
+
+    /// <summary>Records that you have dealt with <see cref="OutboxStatus.Lost"/>, which ends that problem.</summary>
+    /// <param name="lastId">Its <see cref="LostEffects.LastId"/>, so that a later loss is not accepted unseen.</param>
+    /// <param name="cancellationToken">Stops the wait. The loss may still be accepted.</param>
+    /// <exception cref="ArgumentException">The ID is not from this group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async Task<OutboxResult> AcceptLossAsync(string lastId, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(lastId);
+        var accept = new ControlCommand.AcceptLoss(ParseId(lastId)!.Value);
+        if (_group.Group.FeatureLevel >= AcceptLossLevel)
+        {
+            return await _log.ProposeAsync(accept, cancellationToken).ConfigureAwait(false);
+        }
+
+        // A group that is not typed enters the level at its first idempotency key. This command changes nothing.
+        var key = IdempotencyKey.Of("coreengine.outbox.level", TimeSpan.FromMinutes(1));
+        byte[] nothing = new ControlCommand.Unpark(default, Discards: false).ToBytes();
+        _ = await _group.Group.ProposeAsync(nothing, key, default, cancellationToken).ConfigureAwait(false);
+        return new(
+            CommandStatus.Refused,
+            $"The group must first enter feature level {AcceptLossLevel}. Repeat the call once every member is up "
+            + "and runs CoreEngine 0.7.0 or later.");
     }
 
     /// <summary>Lets the calls in flight finish and records what was delivered, waiting up to

@@ -51,7 +51,8 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         pending.QueueOf(effect.Key)!.Count, pending.QueueOf(effect.Key)!.Bytes);
 
     internal string[] FindProblems(TimeSpan overdueAfter, string? failure) =>
-        Backlog.Read((pending, _) => Problems(pending, Limits, overdueAfter, failure, !IsTransactional).ToArray());
+        Backlog.Read((pending, history) => Describe(history.Lost.Describe(source))
+            .Concat(Problems(pending, Limits, overdueAfter, failure, !IsTransactional)).ToArray());
 
     internal Meter Publish()
     {
@@ -80,6 +81,13 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
 
     private static TimeSpan AgeOfOldest(IEnumerable<StoredEffect> effects) =>
         effects.MinBy(static effect => effect.EmittedMs)?.Age ?? default;
+
+    private static string[] Describe(LostEffects? lost) => lost is null ? [] :
+    [
+        $"the outbox's database was restored without up to {lost.MaxCount} effects that cannot be sent again, between "
+        + $"{lost.FirstId} and {lost.LastId}. Repair the data, then pass the last ID to "
+        + "OutboxDispatcher.AcceptLossAsync",
+    ];
 
     private static IEnumerable<string> Problems(
         PendingEffects pending, OutboxLimits? limits, TimeSpan overdueAfter, string? failure, bool needsKeyOf)

@@ -28,7 +28,8 @@ public sealed record OutboxStatus
     /// <summary>How often the sink's database was found to have lost effects.</summary>
     public long SinkRestores { get; init; }
 
-    /// <summary>What could not be sent again after the latest restore that reached too far back; or null.</summary>
+    /// <summary>What could not be sent again after the latest restore that reached too far back. Null if there was
+    /// none, and after <see cref="OutboxDispatcher.AcceptLossAsync"/>.</summary>
     public LostEffects? Lost { get; init; }
 
     private (int, long, int, int, long, LostEffects?) Replicated =>

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.IO.Pipelines;
 using System.Net;
 using System.Net.Http;
 using System.Threading;
@@ -69,21 +68,16 @@ public sealed class HttpFailureTests : HttpMessageHandler
     }
 
     [Theory]
-    [InlineData("no\r\nsuch\u001b[2J\u202Euser", "no  such [2J user", true)]
-    [InlineData("stalls", "stalls", false)]
-    [InlineData(null, null, false)]
-    public async Task A_reason_has_the_printable_start_of_the_body(string? body, string? expected, bool ends)
+    [InlineData(400, "400 Bad Request")]
+    [InlineData(499, "499")]
+    public async Task A_reason_has_none_of_the_receivers_text(int code, string status)
     {
-        var pipe = new Pipe();
-        _ = await pipe.Writer.WriteAsync(System.Text.Encoding.UTF8.GetBytes(body ?? new string('x', 10_000)));
-        await (ends ? pipe.Writer.CompleteAsync() : default);
-        _respond = () => new(HttpStatusCode.BadRequest) { Content = new StreamContent(pipe.Reader.AsStream()) };
+        _respond = () => new((HttpStatusCode)code) { ReasonPhrase = "secret", Content = new StringContent("secret") };
         using var client = new HttpClient(this, disposeHandler: false);
 
         DeliveryResult result = await PostAsync(new(new Uri("http://127.0.0.1/"), client), "a");
 
-        string reason = $"The endpoint returned 400 Bad Request. {expected ?? new string('x', 200)}";
-        Assert.Equal((DeliveryStatus.Rejected, reason), (result.Status, result.Reason));
+        Assert.Equal((DeliveryStatus.Rejected, $"The endpoint returned {status}."), (result.Status, result.Reason));
     }
 
     [Fact]

@@ -140,6 +140,13 @@ public class SqlSinkTests
         OutboxStatus status = await cluster.UntilStatusAsync(now => now is { SinkRestores: 1, PendingEffects: 0 });
         database.AssertApplied([.. texts[..2], .. texts[(2 + lost)..], .. later]);
         Assert.Equal(lost == 0 ? null : new LostEffects(lost, ids["b1"], ids["b2"]), status.Lost);
+
+        // The loss is a problem until an operator accepts exactly that one.
+        OutboxDispatcher outbox = cluster.Dispatchers[1];
+        Assert.Equal(CommandStatus.Rejected, (await outbox.AcceptLossAsync(ids["b1"])).Status);
+        Assert.Equal(lost > 0, outbox.Problems.Any(it => it.Contains(ids["b2"], StringComparison.Ordinal)));
+        Assert.Equal(lost > 0, (await outbox.AcceptLossAsync(ids["b2"])).Status == CommandStatus.Applied);
+        Assert.Empty(outbox.Problems);
     }
 
     [SimulatedFact]

@@ -22,15 +22,19 @@ public class KeyCapacityTests
     public Task A_million_keys_and_their_replies_survive_a_snapshot_transfer() => FillAsync(1_000_000, 1_048_576);
 
     [SimulatedFact]
-    public async Task Smallest_capacity_applies_while_a_member_lacks_the_feature_level()
+    public async Task A_first_burst_keeps_its_order_while_the_feature_level_cannot_rise()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
-            3,
-            static options => options.Replica == 3 ? options with { FeatureLevel = 3 } : options,
-            group: new() { MaxIdempotencyKeys = 32_768 });
-        await CommitAsync(cluster.Group(1), 0, Limits.IdempotencyKeysMax);
-        Receipt full = await ProposeAsync(cluster.Group(1), Limits.IdempotencyKeysMax);
-        Assert.Equal(new Refusal(RefusalCode.SessionsFull, Limits.IdempotencyKeysMax), full.Refusal);
+            3, static options => options.Replica == 3 ? options with { FeatureLevel = 3 } : options);
+        _ = await cluster.CommitAsync(1);
+        Group group = cluster.Group(1);
+
+        Receipt[] receipts = await Task.WhenAll(Enumerable.Range(0, Limits.IdempotencyKeysMax + 100).Select(id =>
+            group.ProposeAsync(new byte[8], new IdempotencyKey(1, (ulong)id, TimeSpan.FromDays(1))).AsTask()));
+
+        Assert.DoesNotContain(receipts, static receipt => receipt.Outcome != Outcome.Committed);
+        ulong[] indexes = [.. receipts.Select(static receipt => receipt.Coordinate.Index)];
+        Assert.Equal(indexes.Order(), indexes);
     }
 
     [SimulatedFact]

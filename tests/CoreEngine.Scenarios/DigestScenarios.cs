@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
@@ -44,7 +45,7 @@ internal static class DigestScenarios
         Go(script, 2, 4);
     }
 
-    /// <summary>Two replicas differ and nobody can tell who is right: nobody stops, and both report it.</summary>
+    /// <summary>Two replicas differ and nobody can tell who is right: both report it, and the leader serves.</summary>
     internal static void TieStopsNobody(ulong seed)
     {
         using Script script = Started(new WorldOptions { Seed = seed, Replicas = 2 }, (2u, 1UL));
@@ -52,6 +53,10 @@ internal static class DigestScenarios
         script.Until(
             () => script[1].Loop!.Shard.Counters.DigestTies > 0 && script[2].Loop!.Shard.Counters.DigestTies > 0,
             "both report the tie");
+        Task<QueryResult<int>>[] reads = [script[1].CountAsync(Read.Local), script[2].CountAsync(Read.Local)];
+        script.Until(() => Array.TrueForAll(reads, static it => it.IsCompleted), "both reads end");
+        script.Holds(reads[0].Result.IsGranted, $"the leader does not serve");
+        script.Holds(!reads[1].Result.IsGranted, $"two states are served");
         _ = script.Commit(1);
         foreach (SimulatedReplica replica in script.World.Replicas)
         {

@@ -14,5 +14,9 @@ internal static class Divergence
     /// <summary>Nothing shows which state is right, so health reports it until <see cref="Clear"/>.</summary>
     internal static void Dispute(GroupContext group, string text) => group.SetProblem(LogEvent.StateDiverged, text);
 
-    internal static void Clear(GroupContext group) => group.ClearProblem(LogEvent.StateDiverged);
+    internal static void Clear(GroupContext group)
+    {
+        group.Dispute = null;
+        group.ClearProblem(LogEvent.StateDiverged);
+    }
 }

@@ -142,6 +142,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Any thread. Set while the replica applies and serves nothing, but still replicates and votes.</summary>
     internal ApplyPause? Pause { get; set; }
 
+    /// <summary>Any thread. Null unless a comparison has ended without showing the right state.</summary>
+    internal StateDispute? Dispute { get; set; }
+
     /// <summary>Any thread. Names the command that a typed state machine is in, and how to get past it.</summary>
     internal Func<string?>? DescribeRunning { private get; set; }
 

@@ -1,5 +1,6 @@
 using System;
 using System.Globalization;
+using System.Linq;
 using System.Text;
 using CoreEngine.Apply;
 using CoreEngine.Context;
@@ -119,6 +120,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     internal void Replaced()
     {
         _board?.Clear();
+        group.Context.Dispute = null;
         _isCopy = group.Context.CopiedAt != 0;
     }
 
@@ -133,6 +135,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         _isCopy = _isCopy && !point.ConfirmsCopy(shard.Replica, members);
         DigestFinding finding = point.Compare(shard.Replica, members);
         DigestFinding before = point.Reported;
+        TrackDispute(point, finding);
         if (!finding.Differs || finding == before)
         {
             return;
@@ -155,11 +158,26 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         string outcome = finding.Verdict switch
         {
             DigestVerdict.Agreed => "this replica agrees with the majority and continues",
-            DigestVerdict.Tie => "no majority holds one state without having copied it, so nobody stops: compare the "
-                + "replicas' states by hand",
+            DigestVerdict.Tie => "no majority holds one state without having copied it, so nobody stops, and only "
+                + "replicas with the leader's state serve reads: let one with the right state lead, and replace the "
+                + "others",
             _ => "too few replicas have reported to determine a majority",
         };
         Divergence.Log(group.Context, $"states differ after index {point.Index}: {digests}; {outcome}");
+    }
+
+    /// <summary>The engine's own readers of an internal group cannot move to another replica.</summary>
+    private void TrackDispute(DigestPoint point, DigestFinding finding)
+    {
+        GroupContext context = group.Context;
+        bool isAgreed = finding.Verdict == DigestVerdict.Agreed;
+        if ((isAgreed || finding.Differs) && !context.IsInternal && !(point.Index < context.Dispute?.Index))
+        {
+            context.Dispute = isAgreed ? null : new(
+                point.Index,
+                group.Configuration.Epoch,
+                [shard.Replica, .. point.Received.Where(it => it.Digest == point.Own).Select(static it => it.Replica)]);
+        }
     }
 
     private string Describe(DigestPoint point)

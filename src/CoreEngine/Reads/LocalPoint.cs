@@ -7,7 +7,7 @@ namespace CoreEngine.Reads;
 /// <summary>A granted local read, which any thread can repeat until the replica applies another entry.</summary>
 internal sealed class LocalPoint(GroupContext group, StaleReads stale, ReadResult point)
 {
-    internal bool IsServing => group.Pause is null && !group.IsStopped(out _);
+    internal bool IsServing => group is { Pause: null, Dispute: null } && !group.IsStopped(out _);
 
     /// <summary>It is this point's only if the point is still in effect afterwards.</summary>
     internal TimeSpan? AgeAt(long nowNs) => stale.KnownAge(nowNs);

@@ -252,6 +252,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
         Expire(_backlog, ready);
         Stale.FallBackRefused(ready, shard.Now);
+        DisputedReads.Refuse(group, ready);
         return ready.Count > 0;
     }
 

@@ -99,7 +99,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         _stateBytes = _shard.Snapshots.Newest(group.Id)?.Manifest.MachineBytes ?? 0;
         _isResumed = isResumed && _stateBytes > SnapshotSchedule.SmallStateBytes;
         (HasData, _isUnchecked, _probe, Measured, IsDisputed) = (true, true, null, null, false);
-        (_copiedAt, _isCopy) = (copiedAt, copiedAt != 0);
+        (_copiedAt, _isCopy, group.Dispute) = (copiedAt, copiedAt != 0, null);
         TrackCopy(ledger);
     }
 
@@ -215,6 +215,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
             return null;
         }
 
+        group.Dispute = FindDispute(ledger, own);
         bool yields = isCurrent && YieldsToSource(ledger, own);
         if (verdict == StateVerdict.Undecided && !(yields && isHolding))
         {
@@ -237,6 +238,19 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
             + "right. Make Apply and the serializers deterministic, let a replica with the right state lead, and "
             + $"start the others with {group.Options.KeyPrefix}Rebuild");
         return null;
+    }
+
+    /// <returns>Null if equal states may have given these reports. Also with HotStuff, whose leader is not trusted.
+    /// </returns>
+    private StateDispute? FindDispute(ReleaseLedger ledger, StateReport own)
+    {
+        ILookup<bool, uint> differing = ledger.Members.Where(static it => it.Report is not null).ToLookup(
+            it => it.Report!.DiffersFrom(own)
+                && (own.IsConclusive || it.Report.IsConclusive || it.Report.Digest != own.Digest),
+            static it => it.Replica);
+        return differing.Contains(true) && group.Options.Protocol.TrustsPeers
+            ? new(ledger.ComparedAt, group.Configuration.Epoch, [.. differing[false]])
+            : null;
     }
 
     /// <summary>A rebuild copies the leader's snapshot with Raft, and a quorum's with HotStuff.</summary>

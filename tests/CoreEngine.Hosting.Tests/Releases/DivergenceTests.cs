@@ -64,8 +64,17 @@ public class DivergenceTests
         await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
         await DriftAsync(service, (2, 7), (3, 8));
         await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
-        await service.ExpectAsync(17, 2);
 
+        // Only the leader's state is served, so the operator can look at each.
+        foreach ((uint leader, long balance) in ((uint, long)[])[(2, 17), (3, 18)])
+        {
+            await RepairTests.LeadAsync(service, leader);
+            await service.ExpectAsync(balance, leader);
+            await Task.WhenAll(service.Replicas.Except([leader]).Select(service.UntilPausedAsync));
+        }
+
+        QueryResult<long> local = await service[1].QueryAsync(static (IAccount it, int _) => it.Balance, 0, Read.Local);
+        Assert.Contains("states differ", local.Point.Refusal.Statement, System.StringComparison.Ordinal);
         foreach (uint replica in (uint[])[2, 3])
         {
             await UntilAsync(async () =>
@@ -110,6 +119,7 @@ public class DivergenceTests
         await DriftAsync(service, (2, 7), (3, 7));
         _ = await RepairTests.CompareAsync(service, 1);
         await UntilAsync(() => service.HasLogged(1, "no replica stops"));
+        await RepairTests.LeadAsync(service, 1);
         await service.ExpectAsync(10, 1);
     }
 

@@ -59,9 +59,9 @@ public class RepairTests
         await service.DeployAsync<Change>(new(), 3, 2);
         await service.KeepBusyAsync(
             1, new Withdrawal(0), () => service[2].Fault is not null || service.HasLogged(2, "no replica stops"));
+        await LeadAsync(service, 2);
         await service.ExpectAsync(15, 2);
 
-        await LeadAsync(service, 2);
         await service.RebuildAsync(1);
         await service.RebuildAsync(3);
         await service.ExpectAsync(15);
@@ -245,6 +245,6 @@ public class RepairTests
     internal static Task<string?> CompareAsync(Deployment service, uint replica) =>
         GroupRebuild.CheckAsync(service.EngineOf(replica), service[replica], default);
 
-    private static Task LeadAsync(Deployment service, uint replica) => UntilAsync(async () =>
+    internal static Task LeadAsync(Deployment service, uint replica) => UntilAsync(async () =>
         (await service[replica].TransferLeadershipAsync(replica, TimeSpan.FromSeconds(5))).Refusal == default);
 }

@@ -118,6 +118,31 @@ public sealed class RebuildScenarioTests
         Assert.All(bare, static node => Assert.True(node.IsServing));
     }
 
+    [Fact]
+    public void AReplicaThatRestartsWithItsWrongState_GetsTheVerdictAgain()
+    {
+        using var memory = new SimulationMemory();
+        using var platform = new RaftPlatform(new Prng(1), hasFaults: false, memory);
+        var history = new ReleaseHistory(Plan) { VersionAllowed = Plan.First.VersionMax };
+        var clients = new Clients(platform, history, Plan, new Prng(1));
+        Node[] nodes = [.. Enumerable.Range(1, platform.Size)
+            .Select(id => new Node((uint)id, platform, history, Plan))];
+        platform.Start((loop, recovery, options, members) =>
+            nodes[loop.Shard.Replica - 1].Open(loop, recovery, options, members));
+        Run(platform, clients, nodes, () => nodes.All(static node => node.IsServing && node.Ledger.IsStrict), null);
+
+        // The snapshot carries the corruption through the restart.
+        Node leader = nodes.Single(static node => node.Runtime.IsLeader);
+        Node diverged = nodes.First(node => node != leader);
+        diverged.Bank.Corrupt();
+        diverged.Runtime.Snapshots.Request(null);
+        Run(platform, clients, nodes, () => diverged.HasDiverged, callAt: leader);
+        Group stopped = diverged.Group;
+        platform.Restart(diverged.Id, isOrderly: true, Second);
+        Run(platform, clients, nodes, () => diverged.HasDiverged && diverged.Group != stopped, callAt: null);
+        Assert.NotEqual(0, diverged.Bank.Inspect().Stray);
+    }
+
     private static void Run(RaftPlatform platform, Clients clients, Node[] nodes, Func<bool> until, Node? callAt)
     {
         for (long end = platform.Now + (60 * Second); !until(); clients.Poll())

@@ -14,7 +14,7 @@ public sealed class ReleaseSimulationTests
     [
         "Applied", "Rejected", "repeat", "read", "garbage rejected", "NotDeployed", "ReplicaPaused", "pause",
         "rollback", "version rise", "snapshot refused", "corruption", "drifting release", "verdict",
-        "verdict after a restart", "rebuild", "converged with Raft", "converged with HotStuff",
+        "rebuild", "converged with Raft", "converged with HotStuff",
     ];
 
     [Fact]

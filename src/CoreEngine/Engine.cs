@@ -84,6 +84,8 @@ public sealed partial class Engine : IAsyncDisposable
 
     /// <summary>How many more replicas can fail, in the worst case, before one of this replica's groups loses its
     /// quorum. It is -1 if a quorum is unreachable from here, and null until a group has formed.</summary>
+    /// <remarks>A peer does not count for a group that has stopped there. On a leader, nor does one that lags.
+    /// </remarks>
     public int? FaultTolerance => _host.Shards.ToArray().Min(static shard => shard.Meter.FaultTolerance);
 
     /// <summary>A random ID assigned at formatting, which distinguishes a wiped directory from its

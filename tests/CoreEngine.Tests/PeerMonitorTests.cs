@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Net;
@@ -135,6 +136,61 @@ public sealed class PeerMonitorTests
         await write;
         await UntilAsync(async () =>
             (await cluster.CommitAsync(3)).Outcome == Outcome.Committed && engine.DiskLatency < hung / 8);
+    }
+
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_peer_whose_group_has_stopped_does_not_count(bool faults)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3);
+        _ = await cluster.CommitAsync(1);
+        await UntilAsync(() => cluster.Replicas.All(id => cluster.Engine(id).FaultTolerance == 1));
+
+        Loop.GroupRuntime third = cluster.Runtime(3);
+        if (faults)
+        {
+            third.Inbox.Post(() => third.Context.Control.Fail(new("broken", null)), static _ => { });
+        }
+        else
+        {
+            await cluster.Engine(3).CloseGroupAsync(third.Id);
+        }
+
+        await UntilAsync(() => cluster.Engine(1).FaultTolerance == 0 && cluster.Engine(2).FaultTolerance == 0);
+        Assert.All(cluster.Engine(1).Peers, static peer => Assert.True(peer.IsReachable));
+        await cluster.StopAsync(3);
+        await cluster.StartAsync(3);
+        await UntilAsync(() => cluster.Replicas.All(id => cluster.Engine(id).FaultTolerance == 1));
+    }
+
+    [SimulatedFact]
+    public async Task A_peer_that_lags_does_not_count_at_the_leader()
+    {
+        Dictionary<uint, FaultingRing> disks = [];
+        await using Cluster cluster = await Cluster.OpenAsync(3, options => options with
+        {
+            Taps = new(static core => core, static inner => inner)
+            {
+                Ring = (_, ring) => disks[options.Replica] = new(ring),
+            },
+        });
+        uint leader = await cluster.LeaderAsync();
+        FaultingRing disk = disks[(leader % 3) + 1];
+        await UntilAsync(() => cluster.Engine(leader).FaultTolerance == 1);
+        disk.Hang(true);
+        try
+        {
+            _ = await cluster.CommitAsync(1, replica: leader);
+            await UntilAsync(() => cluster.Engine(leader).FaultTolerance == 0);
+            Assert.All(cluster.Engine(leader).Peers, static peer => Assert.True(peer.IsReachable));
+        }
+        finally
+        {
+            disk.Hang(false);
+        }
+
+        await UntilAsync(() => cluster.Engine(leader).FaultTolerance == 1);
     }
 
     [SimulatedFact]

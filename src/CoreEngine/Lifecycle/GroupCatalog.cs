@@ -52,6 +52,9 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         .Concat(recovery.Groups.Where(id => recovery.Peek(id) is { IsUntouched: false, IsUnused: false }))
         .Except(recovery.Deleted);
 
+    /// <summary>False shows without an allocation that <see cref="Unopened"/> is empty.</summary>
+    internal bool HasUnopened => recovery.Closed.Names.Count > 0 || recovery.HasGroups;
+
     /// <summary>Groups and documents that the application no longer uses.</summary>
     internal HashSet<uint> Dropped { get; } = [];
 

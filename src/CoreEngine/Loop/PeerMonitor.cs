@@ -1,4 +1,5 @@
 using System;
+using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Linq;
 using System.Runtime.InteropServices;
@@ -15,7 +16,8 @@ namespace CoreEngine.Loop;
 
 /// <summary>Tracks which peers a shard hears from, for status reports, and measures their round trips.</summary>
 /// <remarks>Followers and idle groups exchange nothing, so each link gets a <see cref="KeepAlive"/>. An echo ends with
-/// a <see cref="ClockReading"/>. It needs no deadline, because the shard turns at least once a second.</remarks>
+/// a <see cref="ClockReading"/>, and a ping with <see cref="Stopped"/>. It needs no deadline, because the shard turns
+/// at least once a second.</remarks>
 internal sealed class PeerMonitor(ShardContext shard) : IShardService
 {
     private const long PeriodNs = 500_000_000;
@@ -36,6 +38,9 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
     /// <summary>Any thread. The replicas that have been connected to this shard.</summary>
     internal IEnumerable<ReplicaStatus> Contacts => _contacts.Select(contact => StatusOf(contact.Replica));
+
+    /// <summary>The groups that this shard stores but does not run, as <c>u32 id ...</c>.</summary>
+    internal byte[] Stopped { get; set; } = [];
 
     public void LinkChanged(in LinkEvent change)
     {
@@ -91,6 +96,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         if (message.IsPing)
         {
             contact?.ZoneHash = message.ZoneHash;
+            contact?.RecordStopped(body.IsEmpty ? [] : body[1..]);
             contact?.RecordPing(long.CreateSaturating(message.SentNs), shard.FreshNow());
             Send(message.Echo(shard.Replica, uint.CreateSaturating(shard.WallNs / SecondNs)));
         }
@@ -143,8 +149,10 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
         return int.Min(new QuorumSystem(latest).ToleranceOf(IsUp), group.Driver.RemainingFaults);
 
-        bool IsUp(ConfigurationMember member) =>
-            member.Replica == shard.Replica ? group.Fault is null : StatusOf(member.Replica).IsReachable;
+        bool IsUp(ConfigurationMember member) => member.Replica == shard.Replica
+            ? group.Fault is null
+            : ReachOf(member.Replica).IsUp && !Find(member.Replica)!.HasStopped(group.Id)
+                && !group.Lagging.Contains(member.Replica);
     }
 
     /// <summary>Any thread: whether a member last ran with a zone other than the stored one.</summary>
@@ -196,8 +204,9 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     {
         Span<byte> reading = stackalloc byte[ClockReading.Bytes];
         ReadClocks().Write(reading);
-        shard.FlushNeeded |= shard.Transport.TrySend(
-            message.Frame.To, Lane.Control, message.Frame, CallBody.Credit, message.IsEcho ? reading : default);
+        ReadOnlySpan<byte> rest = message.IsEcho ? reading : Stopped;
+        shard.FlushNeeded |=
+            shard.Transport.TrySend(message.Frame.To, Lane.Control, message.Frame, CallBody.Credit, rest);
     }
 
     /// <summary>The turn's time may precede the frame that is being handled.</summary>
@@ -229,6 +238,9 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         internal bool IsConnected;
         internal uint ZoneHash;
 
+        /// <summary>From its last ping. The array is replaced, and never changed.</summary>
+        private byte[] _stopped = [];
+
         /// <summary>When the newest ping that the peer has echoed was sent.</summary>
         internal long EchoedNs;
         internal int PingsOwed;
@@ -259,6 +271,20 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         {
             long keptNs = PingedNs == 0 ? long.MinValue : LeadNs!.Value - ((nowNs - PingedNs) / LeadFadeParts);
             (LeadNs, PingedNs) = (long.Max(keptNs, long.Min(sentNs, long.MaxValue / 2) - nowNs), nowNs);
+        }
+
+        internal void RecordStopped(ReadOnlySpan<byte> groups) =>
+            _stopped = groups.SequenceEqual(_stopped) ? _stopped : [.. groups];
+
+        internal bool HasStopped(uint group)
+        {
+            ReadOnlySpan<byte> rest = _stopped;
+            while (BinaryPrimitives.TryReadUInt32LittleEndian(rest, out uint id) && id != group)
+            {
+                rest = rest[sizeof(uint)..];
+            }
+
+            return rest.Length >= sizeof(uint);
         }
 
         internal bool IsReachable(long nowNs) => IsConnected && nowNs - ContactNs < SilenceNs;

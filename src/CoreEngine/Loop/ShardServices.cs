@@ -40,8 +40,11 @@ internal sealed class ShardServices : IPeerObserver
     /// <summary>Any thread: finds a service by its type.</summary>
     internal T Get<T>()
         where T : class, IShardService =>
-        Array.Find(_all, static service => service is T) as T
-        ?? throw new InvariantException($"the shard has no {typeof(T).Name}");
+        Find<T>() ?? throw new InvariantException($"the shard has no {typeof(T).Name}");
+
+    /// <summary>The same for one that a simulated shard lacks.</summary>
+    internal T? Find<T>()
+        where T : class, IShardService => Array.Find(_all, static service => service is T) as T;
 
     internal void StopTrustingPeers()
     {

@@ -51,6 +51,8 @@ internal sealed class GroupRecovery(
     /// <summary>The IDs of the unopened groups found in the log or in snapshots.</summary>
     internal IEnumerable<uint> Groups => _groups.Keys;
 
+    internal bool HasGroups => _groups.Count > 0;
+
     /// <summary>The voters of the groups that are not open, with repeats.</summary>
     /// <param name="withLone">Whether to count those with one initial member, as each document has.</param>
     internal IEnumerable<uint> StoredVoters(bool withLone) => _groups.Values

@@ -34,6 +34,7 @@ internal static class ShardBuilder
         if (watchesPeers)
         {
             loop.Services.Add(loop.PeerMonitor = new PeerMonitor(loop.Shard));
+            loop.Services.Add(new CopyWatch(loop));
         }
 
         return loop;

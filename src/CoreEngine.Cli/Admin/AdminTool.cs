@@ -166,7 +166,7 @@ internal static class AdminTool
         return RowsCommand.Declare(
             "With a URL: lists, reads or exports a class's rows.",
             [],
-            stale,
+            [stale],
             (parsed, words, stop) => AskAsync(
                 parsed,
                 parsed.GetValue(stale) ? ["ROWS", "stale", .. words] : ["ROWS", .. words],

@@ -21,11 +21,13 @@ internal static class RowsCommand
             Description = "A backup, - for one on standard input, or the data directory of a stopped replica.",
         };
         var committed = Syntax.Option<bool>("--committed", "Leaves out entries that are not known to be committed.");
+        var uncommitted = Syntax.Option<bool>("--uncommitted", "Applies entries that are not known to be committed.");
         return Declare(
             "Lists, reads or exports a class's rows from a backup or a stopped replica.",
             [path],
-            committed,
-            (parsed, words, _) => RunAsync(parsed.GetRequiredValue(path), words, parsed.GetValue(committed)));
+            [committed, uncommitted],
+            (parsed, words, _) => RunAsync(
+                parsed.GetRequiredValue(path), words, parsed.GetValue(committed), parsed.GetValue(uncommitted)));
     }
 
     /// <param name="leading">The arguments before each subcommand's own.</param>
@@ -33,7 +35,7 @@ internal static class RowsCommand
     internal static Command Declare(
         string description,
         Argument[] leading,
-        Option<bool> flag,
+        Option<bool>[] flags,
         Func<ParseResult, string[], CancellationToken, Task<int>> run)
     {
         var group = Syntax.Option<string?>("--group", "The group's name. Without it, the error lists the groups.");
@@ -53,9 +55,9 @@ internal static class RowsCommand
 
         Command Subcommand(string name, string summary, Argument<string>[] arguments, Option<string?>[] bounds)
         {
-            var command = new Command(name, summary) { group, flag };
+            var command = new Command(name, summary) { group };
             Array.ForEach<Argument>([.. leading, .. arguments], command.Add);
-            Array.ForEach<Option>([.. bounds], command.Add);
+            Array.ForEach<Option>([.. flags, .. bounds], command.Add);
             command.SetAction((parsed, stop) =>
             {
                 List<string> words = [name, parsed.GetValue(group) ?? ""];
@@ -75,8 +77,9 @@ internal static class RowsCommand
     internal static StreamWriter OpenOutput() =>
         new(Console.OpenStandardOutput(), bufferSize: OutputBufferLength) { NewLine = "\n" };
 
-    private static async Task<int> RunAsync(string path, string[] words, bool onlyCommitted)
+    private static async Task<int> RunAsync(string path, string[] words, bool onlyCommitted, bool allowsUncommitted)
     {
+        Syntax.Check(!(onlyCommitted && allowsUncommitted), "pass only one of --committed and --uncommitted");
         try
         {
             var request = RowRequest.Parse(words);
@@ -86,13 +89,21 @@ internal static class RowsCommand
                 throw request.NoRows(isKnown: false);
             }
 
+            // Either choice can give wrong rows, so the tool makes neither.
+            string doubt =
+                $"{replay.Unconfirmed} transaction(s) after index {replay.Committed} that may not be committed";
+            if (replay.Unconfirmed > 0 && !allowsUncommitted)
+            {
+                throw new IOException(
+                    $"{path} has {doubt}, or may have been acknowledged. Read a running replica, or pass --committed "
+                    + "to leave them out or --uncommitted to apply them");
+            }
+
             await Console.Error.WriteLineAsync(
                 HostLog.Escape($"group '{request.Group}' at index {replay.Index}, from {source}"));
             if (replay.Unconfirmed > 0)
             {
-                await Console.Error.WriteLineAsync(
-                    $"warning: the rows include {replay.Unconfirmed} transaction(s) after index {replay.Committed} "
-                    + "that may not be committed. --committed leaves them out, though they may have been acknowledged");
+                await Console.Error.WriteLineAsync($"warning: the rows include {doubt}");
             }
 
             await using StreamWriter output = OpenOutput();

@@ -76,8 +76,8 @@ public sealed class RowsToolTests : IAsyncLifetime
         Assert.Equal(live, await ReadAllAsync(At(Data)));
         Assert.Matches(@"^group 'depot' at index \d+, from the directory of replica 1\n$", await NoteOfAsync(At(Data)));
         Assert.Equal(files, HashFiles());
-        Assert.Equal(live, await ReadAllAsync(At(logged)));
-        Assert.Contains("may not be committed", await NoteOfAsync(At(logged)), StringComparison.Ordinal);
+        await FailsAsync(1, "may not be committed.*--uncommitted", At(logged)("list"));
+        Assert.Equal(live, await ReadAllAsync(Whole(logged)));
 
         await _hosts.StartAllAsync();
         Assert.Equal(live, await ReadAllAsync(At(await BackUpAsync("plain"))));
@@ -171,8 +171,11 @@ public sealed class RowsToolTests : IAsyncLifetime
             Like(entries[plain], last + 2, term + 1, position, "\"applied\""u8),
             Like(entries[plain], last + 3, term + 1, position, "\"superseded\""u8));
 
-        Assert.EndsWith("{\"fields\":\"applied\"}\n", await OutputAsync(At(Data)("list")), StringComparison.Ordinal);
-        Assert.Matches($@"(?s)at index {last + 3},.*1 transaction\(s\) after index", await NoteOfAsync(At(Data)));
+        await FailsAsync(1, @"1 transaction\(s\) after index.*--committed", At(Data)("list"));
+        await FailsAsync(2, "only one of", Whole(Data)("list", "--committed"));
+        string whole = await OutputAsync(Whole(Data)("list"));
+        Assert.EndsWith("{\"fields\":\"applied\"}\n", whole, StringComparison.Ordinal);
+        Assert.Matches($@"(?s)at index {last + 3},.*1 transaction\(s\) after index", await NoteOfAsync(Whole(Data)));
         string committed = await OutputAsync(At(Data)("list", "--committed"));
         Assert.EndsWith("{\"fields\":{\"Writes\":2}}\n", committed, StringComparison.Ordinal);
 
@@ -241,6 +244,8 @@ public sealed class RowsToolTests : IAsyncLifetime
     }
 
     private static Source At(string path) => words => ["rows", words[0], "--group", "depot", path, .. words[1..]];
+
+    private static Source Whole(string path) => words => At(path)([words[0], "--uncommitted", .. words[1..]]);
 
     private static async Task<string> ReadAllAsync(Source source) => await OutputAsync(source("list"))
         + await OutputAsync(source("export", "Notes")) + await OutputAsync(source("export", "Numbers"));

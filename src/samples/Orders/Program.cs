@@ -23,9 +23,8 @@ app.MapPut("/orders/{id}", async (string id, OrderRequest order, CancellationTok
     var result = await orders.PlaceAsync(id, order.Item, order.Quantity, key, aborted);
     return result switch
     {
-        // This API has its own responses for four outcomes.
+        // This API has its own responses for three outcomes.
         { Status: CommandStatus.Rejected } => Results.Problem(result.Error, statusCode: 422),
-        { Status: CommandStatus.ReplyLost } => Results.Accepted("/orders"),
         { Receipt.Refusal.Code: RefusalCode.RepeatDiffers } => Results.Problem(result.Error, statusCode: 409),
         { Receipt.Refusal.Code: RefusalCode.EntryTooLarge } => Results.Problem(result.Error, statusCode: 413),
         _ => result.ToHttpResult(),

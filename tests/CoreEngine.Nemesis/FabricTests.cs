@@ -81,7 +81,7 @@ public sealed class FabricTests(ITestOutputHelper notes)
 
     private static async Task<NetworkLab> StartAsync(Stage stage, ClusterShape shape)
     {
-        NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, Replicas, isPlain: true));
+        NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, Replicas));
         await stage.StartAsync(shape with { Network = network });
         return network;
     }

@@ -103,7 +103,7 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     private static async Task<NetworkLab> StartAsync(Stage stage)
     {
         NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, Replicas));
-        await stage.StartAsync(new ClusterShape { Replicas = Replicas, Network = network });
+        await stage.StartAsync(new ClusterShape { Replicas = Replicas, Network = network, IsPlaintext = true });
         return network;
     }
 

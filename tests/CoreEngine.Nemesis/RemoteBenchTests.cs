@@ -20,7 +20,7 @@ public sealed class RemoteBenchTests
     public async Task Nemesis_bench_measures_replicas_on_other_machines()
     {
         using var stage = new Stage();
-        NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, Replicas, isPlain: true));
+        NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, Replicas));
         NemesisCluster cluster = await stage.StartReplicasAsync(
             new ClusterShape { Replicas = Replicas, Network = network });
         string[] arguments =

@@ -31,7 +31,7 @@ internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Act
     private static async Task<string> RunFaultsAsync(string releases, Action<string> say)
     {
         using var scratch = new Scratch();
-        using var network = new NetworkLab(scratch, 3, isPlain: true);
+        using var network = new NetworkLab(scratch, 3);
         using var cluster = new OrdersCluster(scratch, network, releases);
         string backup = scratch.Sub("orders.backup");
         KeyValuePair<string, long>[] backedUp;

@@ -50,7 +50,7 @@ internal sealed class ClientsRun(
 
         var recipe = Recipe.ReadForClients(Path.Combine(deploy, "kubernetes.yaml"));
         using var scratch = new Scratch();
-        using var network = new NetworkLab(scratch, (int)ClientPods.Machines[^1], isPlain: true);
+        using var network = new NetworkLab(scratch, (int)ClientPods.Machines[^1]);
         using var replicas = new RecipeCluster(scratch, network, recipe, program);
         using var clients = new ClientPods(
             scratch, network, recipe, Path.Combine(deploy, "clients.yaml"), replicas.Secrets, program);

@@ -30,7 +30,7 @@ internal sealed class RecipeRun(RecipeCluster cluster, OrdersLoad load, Acceptan
         }
 
         using var scratch = new Scratch();
-        using var network = new NetworkLab(scratch, RecipeCluster.Machines.Length, isPlain: true);
+        using var network = new NetworkLab(scratch, RecipeCluster.Machines.Length);
         using var cluster = new RecipeCluster(scratch, network, Recipe.Read(recipe), program);
         await using var load = new OrdersLoad(cluster, []) { Pause = TimeSpan.FromMilliseconds(200) };
         return await new RecipeRun(cluster, load, new AcceptanceRun(cluster, load, say)).RunAsync();

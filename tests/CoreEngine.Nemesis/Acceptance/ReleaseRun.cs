@@ -22,7 +22,7 @@ internal sealed class ReleaseRun(OrdersCluster cluster, OrdersLoad load, Accepta
     internal static async Task<string> RunAsync(string releases, Action<string> say)
     {
         using var scratch = new Scratch();
-        using var network = new NetworkLab(scratch, 3, isPlain: true);
+        using var network = new NetworkLab(scratch, 3);
         using var cluster = new OrdersCluster(scratch, network, releases);
         await using var load = new OrdersLoad(cluster, []) { Pause = TimeSpan.FromMilliseconds(50) };
         var checks = new AcceptanceRun(cluster, load, say);

@@ -32,7 +32,7 @@ internal sealed class NemesisCluster : IDisposable
     internal NemesisCluster(Scratch scratch, ClusterShape shape)
     {
         Shape = shape;
-        bool needsTls = shape.IsTls || shape.IsHotStuff || (shape.Network is { IsPlain: true } && !shape.IsPlaintext);
+        bool needsTls = shape.IsTls || shape.IsHotStuff || (shape.Network is not null && !shape.IsPlaintext);
         _servers = new ServerCluster(scratch.Path, new()
         {
             Replicas = shape.Replicas,

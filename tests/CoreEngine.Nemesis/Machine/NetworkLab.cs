@@ -11,20 +11,15 @@ using CoreEngine.Cli.Cluster;
 namespace CoreEngine.Nemesis.Machine;
 
 /// <summary>A network of its own: each replica in a namespace, joined by cables to a bridge in one more.</summary>
-/// <remarks>
-/// The addresses are loopback addresses where nothing else is wished for, because replicas then need no
-/// TLS; <c>route_localnet</c> lets the kernel carry them over the cables, inside these namespaces alone. Clients live
-/// at the bridge: what is cut between replicas does not cut the clients off. Nothing of this touches the machine's own
-/// network.
-/// </remarks>
+/// <remarks>Clients live at the bridge, so a cut between replicas does not cut them off. The machine's own network is
+/// not changed.</remarks>
 internal sealed class NetworkLab : IDisposable
 {
     /// <summary>Starts a program in a new PID namespace. Killing the launcher kills the program.</summary>
     internal static readonly string[] OwnProcessIds = ["unshare", "--pid", "--fork", "--kill-child"];
 
     private const string Places = "/run/netns";
-    private const string LoopbackSubnet = "127.77.0.";
-    private const string PlainSubnet = "10.77.0.";
+    private const string Subnet = "10.77.0.";
     private const int HubAddress = 100;
 
     private readonly string _name;
@@ -33,12 +28,10 @@ internal sealed class NetworkLab : IDisposable
 
     /// <param name="scratch">Names the namespaces.</param>
     /// <param name="replicas">How many.</param>
-    /// <param name="isPlain">With addresses as several machines have them, which are no loopback addresses.</param>
-    internal NetworkLab(Scratch scratch, int replicas, bool isPlain = false)
+    internal NetworkLab(Scratch scratch, int replicas)
     {
         _name = scratch.Name;
         _replicas = replicas;
-        IsPlain = isPlain;
         try
         {
             Build();
@@ -49,9 +42,6 @@ internal sealed class NetworkLab : IDisposable
             throw;
         }
     }
-
-    /// <summary>The addresses are no loopback addresses.</summary>
-    internal bool IsPlain { get; }
 
     private string Hub => $"{_name}-hub";
 
@@ -179,14 +169,9 @@ internal sealed class NetworkLab : IDisposable
         }
     }
 
-    /// <summary>
-    /// The loopback device keeps one address instead of all: the others are to be found over the cable.
-    /// </summary>
     private void Configure(string space, string device, int address) => Inside(
         space,
-        "echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet && ip link set lo up && "
-        + "ip addr del 127.0.0.1/8 dev lo && ip addr add 127.0.0.1/32 dev lo && "
-        + $"ip link set {device} up && ip addr add {Address((uint)address)}/24 dev {device}");
+        $"ip link set lo up && ip link set {device} up && ip addr add {Address((uint)address)}/24 dev {device}");
 
     private static IReadOnlyList<string> Through(string space) => ["nsenter", $"--net={Places}/{space}", "--"];
 
@@ -198,5 +183,5 @@ internal sealed class NetworkLab : IDisposable
     private static string Cable(uint replica) => string.Create(CultureInfo.InvariantCulture, $"cable{replica}");
 
     private string Address(uint number) => string.Create(
-        CultureInfo.InvariantCulture, $"{(IsPlain ? PlainSubnet : LoopbackSubnet)}{number + _offsets[number]}");
+        CultureInfo.InvariantCulture, $"{Subnet}{number + _offsets[number]}");
 }

@@ -57,7 +57,7 @@ internal static class MixedRun
         // Even seeds run as a deployment does, with TLS on io_uring. Odd seeds use system calls, which can be failed.
         bool isOnRing = seed % 2 == 0;
         bool hasNetwork = Needs.Missing(Need.Network) is null;
-        NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, replicas, fabric)) : null;
+        NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, replicas)) : null;
         await stage.StartAsync(new ClusterShape
         {
             Replicas = replicas,
@@ -67,6 +67,7 @@ internal static class MixedRun
             Equivocator = hotStuff && seed % 2 == 1 ? DemoCluster.Equivocator : 0,
             SegmentBytes = 1024 * 1024,
             IsTls = isOnRing,
+            IsPlaintext = hasNetwork && !isOnRing && !hotStuff && !fabric,
             AreCallsSeen = !isOnRing && Needs.Missing(Need.Trace) is null,
             Network = network,
             DataPlace = Needs.Missing(Need.PowerCut) is null ? Place : null,

@@ -50,7 +50,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         var clocks = new WallClocks(stage.Scratch);
         Dictionary<uint, LoopDisk> disks = new uint[] { 1, 2, 3 }.ToDictionary(
             static id => id, id => stage.Make(() => new LoopDisk(stage.Scratch, $"disk-{id}", VolumeMiB)));
-        NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, disks.Count, isPlain: true));
+        NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, disks.Count));
         await stage.StartReplicasAsync(ClusterShape.WithDefaultOptions() with
         {
             Network = network,

@@ -259,9 +259,13 @@ public abstract class LinkTests
         using TransportRig two = New(
             2, 2, options => options with { Cluster = new ClusterId(9, 9) }, TransportRig.Silent(1));
         using TransportRig one = New(1, 1, null, new TransportPeer(2, two.Endpoint));
-        one.Until(() => one.Counters.Refused(HelloRefusal.OtherCluster) >= 4, "refusals");
-        Assert.Equal(2, one.Lines.Count(line => line.Contains("OtherCluster", StringComparison.Ordinal)));
+        one.Until(() => Logged() >= 2, "a line for each lane");
+        long before = one.Counters.Refused(HelloRefusal.OtherCluster);
+        one.Until(() => one.Counters.Refused(HelloRefusal.OtherCluster) >= before + 3, "further refusals");
+        Assert.Equal(2, Logged());
         Assert.True(two.Counters.Refused(HelloRefusal.OtherCluster) >= 4);
+
+        int Logged() => one.Lines.Count(line => line.Contains("OtherCluster", StringComparison.Ordinal));
     }
 
     private TransportRig New(

@@ -36,8 +36,9 @@ public sealed record ShardedStoreOptions
     /// afterwards on any replica includes it. The wait is about twice that bound. The default is false.</summary>
     public bool ExternalConsistency { get; init; }
 
-    /// <summary>How far any replica's wall clock can be from true time: positive and at most 250 ms. The store cannot
-    /// verify it. <see cref="ExternalConsistency"/> requires it, and nothing else uses it.</summary>
+    /// <summary>How far any replica's wall clock can be from true time: positive and at most 250 ms. The store notices
+    /// only a skew that messages between the replicas prove. <see cref="ExternalConsistency"/> requires it, and nothing
+    /// else uses it.</summary>
     public TimeSpan? MaxClockError { get; init; }
 
     /// <summary>About how many bytes a move pauses and copies at a time, from 1 KiB to 64 MiB. Larger slices move

@@ -16,9 +16,9 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
         { Code: RefusalCode.InvalidCommand, First: not 0 } =>
             "the command starts like one of the outbox's own; start your commands with a byte of your choice other "
             + "than 1",
-        { Code: RefusalCode.NotLeader, Second: not 0 } =>
+        { Code: RefusalCode.NotLeader, Second: 1 } =>
             "a leader's job has sent this command, and its term is over; end the job, which runs on the new leader",
-        { Code: RefusalCode.ReplicaPaused, Second: not 0 } =>
+        { Code: RefusalCode.ReplicaPaused, Second: 1 } =>
             "the replicas' states differ at entry {0}, and only those with the leader's state serve reads; use "
             + "another replica, or let one with the right state lead and rebuild the others",
         _ => Of(refusal.Code).Statement,

@@ -19,7 +19,7 @@ public class HostLifetimeTests
         await cluster.StartAsync(1);
         HealthReportEntry alone = await cluster.CheckAsync(1, "ready");
         Assert.Equal(HealthStatus.Unhealthy, alone.Status);
-        Assert.Matches("^t: .*cart: the document is not open", alone.Description);
+        Assert.Matches("^replica 2 is unreachable.*; t: .*cart: the document is not open", alone.Description);
         Assert.Equal(HealthStatus.Healthy, (await cluster.CheckAsync(1, "live")).Status);
 
         await cluster.StartAllAsync();

@@ -88,7 +88,7 @@ public sealed class CopiesTests
         await Ambient.Delay(5000);
 
         Health[] all = await Task.WhenAll(site.Running.Select(site.Deployment.CheckAsync));
-        Assert.Matches("Degraded.*Keep its disk.*1 is unreachable.*2 is unreachable", $"{all[2]}");
+        Assert.Matches("Degraded.*1 is unreachable.*2 is unreachable.*Keep its disk", $"{all[2]}");
         Assert.All(all[..2], static it => Assert.Matches("Degraded.*3 is unreachable", $"{it}"));
     }
 

@@ -55,7 +55,9 @@ public sealed class MajorityTests
         Assert.Equal(5, (await all[0].Counter("n").ReadAsync(DocumentRead.AtLeast(first.Token))).Value);
         foreach (Func<ValueTask<DocumentReceipt>> change in changes)
         {
-            Assert.Equal(Outcome.LocalOnly, (await WithinAsync(Moment / 5, change())).Outcome);
+            // Another replica may have applied the same import.
+            Outcome expected = change == changes[^1] ? Outcome.Refused : Outcome.LocalOnly;
+            Assert.Equal(expected, (await WithinAsync(Moment / 5, change())).Outcome);
         }
 
         Assert.Equal(Outcome.Acknowledged, (await all[0].Counter("n").AddAsync(1, copies: 1)).Outcome);
@@ -334,9 +336,9 @@ public sealed class MajorityTests
             () => document.Counter("n").AddAsync(1),
             () => document.Set("cart").RemoveAsync("absent"),
             () => editor.FlushAsync(),
-            () => document.ImportAsync(client.ExportPending()),
             () => named.Set("items").AddAsync("pear"),
             () => catalog.DeleteAsync("named"),
+            () => document.ImportAsync(client.ExportPending()),
         ];
     }
 

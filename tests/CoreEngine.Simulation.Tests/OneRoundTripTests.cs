@@ -86,13 +86,13 @@ public sealed class OneRoundTripTests
     }
 
     [Fact]
-    public void ALeaderWithANearQuorum_TakesNoShortcut()
+    public void ALeaderWithANearQuorum_TakesTheShortcutOnlyForReads()
     {
         using RealCluster cluster = Settled(3, 1, 60, 60);
-        Assert.InRange(WriteMs(cluster, 2) + ReadMs(cluster, 2), 4, 6);
-        Assert.InRange(WriteMs(cluster, 3) + ReadMs(cluster, 3), 122, 125);
+        Assert.InRange(WriteMs(cluster, 2) + ReadMs(cluster, 2), 3, 5);
+        Assert.InRange(WriteMs(cluster, 3) + ReadMs(cluster, 3), 121, 124);
         Assert.Equal(0ul, cluster.Raft![1].Core.LeaderDurable);
-        Assert.Equal(0, cluster.Raft.Monitors.Rare[RareState.ReadWithoutRound]);
+        Assert.NotEqual(0, cluster.Raft.Monitors.Rare[RareState.ReadWithoutRound]);
     }
 
     private static RealCluster Settled(int replicas, params double[] roundTripsMs)

@@ -97,6 +97,9 @@ public sealed class IsolationScenarioTests
 
         await AssertThrowsAsync(StoreRefusalCode.ClockSkew, () => BalancesAsync(fast.Store.OpenSnapshot()));
         AssertRefused(StoreRefusalCode.ClockSkew, await fast.Store.PutAsync("a", Bytes(0)));
+
+        // The excess must outlast the transaction's round trips, or its timestamp has become valid when it arrives.
+        fast.Process.Clock.Offset = TimeSpan.FromMilliseconds(550);
         AssertRefused(StoreRefusalCode.ClockSkew, await fast.Store.RunAsync(TransferAsync));
         Assert.Equal(100, Number(await fast.Store.GetAsync("a")));
         AssertCommitted(await user.Store.RunAsync(TransferAsync));

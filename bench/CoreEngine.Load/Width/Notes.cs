@@ -23,7 +23,9 @@ internal sealed record Note(int Id, string Text, long Cents)
         var random = new Random(bytes);
         char[] letters = [.. Enumerable.Range(firstLetter, 26).Select(static it => (char)it)];
         string[] words =
-            [.. Enumerable.Range(0, 2000).Select(_ => $"{quote}{random.GetString(letters, random.Next(3, 10))}{quote} ")];
+        [
+            .. Enumerable.Range(0, 2000).Select(_ => $"{quote}{random.GetString(letters, random.Next(3, 10))}{quote} "),
+        ];
         var text = new StringBuilder();
         for (int left = bytes; left > 0;)
         {

@@ -49,7 +49,8 @@ internal static class RespRows
     {
         string[] names = [Side.Ours, Redis];
         long end = Environment.TickCount64 + (1000L * stage.Run.Get(WidthCommand.Age));
-        await Task.WhenAll(names.Select(name => stage.OnceAsync(name, () => StartAsync(stage, name))).Select(WriteAsync));
+        await Task.WhenAll(
+            names.Select(name => stage.OnceAsync(name, () => StartAsync(stage, name))).Select(WriteAsync));
         return [.. names.Select(name => SideOf(stage, name, PipelinedSets))];
 
         async Task WriteAsync(Task<Servers> servers)

@@ -16,7 +16,7 @@ namespace CoreEngine.Releases;
 /// <summary>Keeps the replicas of a typed group equal across releases of the application: executes the ledger's
 /// entries, and pauses a replica that cannot have the group's state.</summary>
 /// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
-internal sealed class GroupReleases : IGroupStage, ISnapshotSection
+internal sealed partial class GroupReleases : IGroupStage, ISnapshotSection
 {
     private readonly GroupContext _group;
     private readonly IReleasedMachine _machine;
@@ -329,34 +329,6 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _skipped.Marker.Close(isInUse: _applier.IsRunning);
         _results.Close();
     }
-
-    /// <summary>HotStuff: a committed entry can make replicas pause, so it needs the votes of a quorum that would not.
-    /// </summary>
-    /// <remarks>A replica that has paused already cannot tell, and leaves the check to the other voters.</remarks>
-    /// <param name="payload">The identity that <paramref name="kind"/> calls for, then the command.</param>
-    internal bool MayVoteFor(EntryFlags kind, ReadOnlySpan<byte> payload)
-    {
-        ReadOnlySpan<byte> body = payload[EntryIdentity.BytesOf(kind)..];
-        return kind != EntryFlags.SessionControl
-            ? _group.Pause is not null || Gate.CanRead(body)
-            : EntryIdentity.Read(kind, payload) != ReleaseEntry.Identity
-                || ReleaseEntry.Read(body) is not { Action: ReleaseAction.Raise } raise
-                || raise.Value <= _negotiation.Version;
-    }
-
-    /// <summary>A HotStuff member may speak for another only to retire it. Unlike the configuration, the signers are
-    /// the same on all replicas when an entry is applied.</summary>
-    private bool MayAnyonePropose(ReleaseEntry entry) => _group.Options.Protocol.TrustsPeers
-        || (_ledger.FindRetirement(_runtime.Snapshots.Signed!.Signers) is { } due
-            && due.ToBytes().SequenceEqual(entry.ToBytes()));
-
-    /// <summary>A faulty HotStuff member must not set a secret that an honest one would ignore.</summary>
-    private bool AcceptsSecret() =>
-        _group.Options.Protocol.TrustsPeers || _ledger.SupportsSecrets(_runtime.Snapshots.Signed!.Signers);
-
-    private bool Counts(ReleaseEntry entry, uint proposer) => _ledger.Accepts(entry)
-        && (entry.Action != ReleaseAction.SetSecret || AcceptsSecret())
-        && (entry.Replica == proposer || MayAnyonePropose(entry));
 
     /// <returns>False if the replica has paused or stopped, and must not apply the entry.</returns>
     private bool TryExecute(in Entry record, ulong index, ulong term)

@@ -38,8 +38,6 @@ internal sealed class GroupRow
 
     public string Durability => Group.Durability;
 
-    public string? Contract => IsDocument ? null : Group.Contract.Describe();
-
     public string Role => IsDocument ? "Document" : _status.Role;
 
     /// <summary>HotStuff only. Its terms start again in each epoch.</summary>
@@ -69,4 +67,7 @@ internal sealed class GroupRow
         ?? string.Join("; ", _problems.Prepend(_progress.Statement).Where(static text => text is not "").Distinct());
 
     public long ProblemSeconds => (long)_progress.For.TotalSeconds;
+
+    /// <summary>It is long, so the tool prints it last.</summary>
+    public string? Contract => IsDocument ? null : Group.Contract.Describe();
 }

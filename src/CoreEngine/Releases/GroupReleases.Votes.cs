@@ -1,5 +1,4 @@
 using System;
-using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
 

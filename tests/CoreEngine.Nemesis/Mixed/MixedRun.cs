@@ -67,7 +67,7 @@ internal static class MixedRun
             Equivocator = hotStuff && seed % 2 == 1 ? DemoCluster.Equivocator : 0,
             SegmentBytes = 1024 * 1024,
             IsTls = isOnRing,
-            IsPlaintext = hasNetwork && !isOnRing && !hotStuff && !fabric,
+            IsPlaintext = (hasNetwork, isOnRing, hotStuff, fabric) is (true, false, false, false),
             AreCallsSeen = !isOnRing && Needs.Missing(Need.Trace) is null,
             Network = network,
             DataPlace = Needs.Missing(Need.PowerCut) is null ? Place : null,

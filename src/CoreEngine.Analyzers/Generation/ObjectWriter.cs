@@ -77,10 +77,9 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             KeepJsonFormat(json, name, codec, fields);
         }
 
-        // A later release may give any class a base class, for which its values must not be taken.
-        if (type.IsReferenceType && !isMachine)
+        if (!isMachine)
         {
-            AddLabel(codec, Code.GivenName(type) ?? type.Name);
+            AddTraits(type, codec, omitsFields: fields.Length < all.Length);
         }
 
         AddCases(type, codec, member);
@@ -194,6 +193,20 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
 
     private string AccessTo(StoredField field) =>
         $"{Accessor(field.Field)}({(field.Field.ContainingType.IsValueType ? "ref " : "")}it)";
+
+    private void AddTraits(INamedTypeSymbol type, string codec, bool omitsFields)
+    {
+        // A later release may give any class a base class, for which its values must not be taken.
+        if (type.IsReferenceType)
+        {
+            AddLabel(codec, Code.GivenName(type) ?? type.Name);
+        }
+
+        if (omitsFields)
+        {
+            codecs.AddStatement($"{Code.Model}.OmitFields({codec});");
+        }
+    }
 
     private void AddLabel(string codec, string label) =>
         codecs.AddStatement($"{Code.Model}.Label({codec}, {Code.Of(label)});");

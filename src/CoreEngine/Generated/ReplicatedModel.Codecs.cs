@@ -109,6 +109,9 @@ public sealed partial class ReplicatedModel
     /// <summary>Records a tuple's element names or a subclass's name for a result of <see cref="Object"/>.</summary>
     public static void Label<T>(ISerializer<T> owner, string label) => ((ObjectCodec<T>)owner).Label = label;
 
+    /// <summary>Records that a result of <see cref="Object"/> has fields that are not stored.</summary>
+    public static void OmitFields<T>(ISerializer<T> owner) => ((ObjectCodec<T>)owner).HasUnstoredField = true;
+
     /// <summary>Makes a field required, because its default is no valid value.</summary>
     public static void Demand<T>(ISerializer<T> owner, string name) =>
         ((ObjectCodec<T>)owner).Fields.Find(it => it.Name == name)!.IsDemanded = true;

@@ -94,7 +94,7 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
 
     /// <summary>Whether every value can stand for its copy, so that it has no field that could change, stored or not.
     /// </summary>
-    internal bool CanShare() => IsImmutable([]) && Immutability.IsProvenAlways(typeof(T));
+    internal bool CanShare() => IObjectCodec.IsLikeItsCopy(IsImmutable) && Immutability.IsProvenAlways(typeof(T));
 
     /// <summary>Whether the value's JSON is null.</summary>
     internal virtual bool IsNull(T value) => value is null;

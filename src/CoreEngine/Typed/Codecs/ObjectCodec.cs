@@ -12,7 +12,7 @@ namespace CoreEngine.Typed.Codecs;
 /// <remarks>Fields and subclasses are added before the first use, so that a type can contain itself.</remarks>
 /// <param name="create">Returns an instance with default fields. Null for an abstract type.</param>
 /// <param name="hasIdentity">Code can tell an instance from its copy.</param>
-internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<T>
+internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<T>, IObjectCodec
 {
     private const string UnknownSubclass =
         "holds a subclass that the build has not seen. Declare it in the project of its base type.";
@@ -39,6 +39,8 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
 
     /// <summary>Set only for a type with fields from another source generator.</summary>
     internal bool HasWritableField { get; set; }
+
+    public bool HasUnstoredField { get; set; }
 
     /// <summary>Its JSON has only its fields.</summary>
     internal bool IsRegular => create is not null && Cases.Count == 0 && Computed.Count == 0 && Extension is null;
@@ -204,8 +206,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
                 .Copy(value, depth);
         }
 
-        // The proof also covers the fields that are not stored.
-        if (_isShared ??= IsImmutable([]) && Immutability.IsProvenExactly(typeof(T)))
+        if (_isShared ??= IObjectCodec.IsLikeItsCopy(IsImmutable) && Immutability.IsProvenExactly(typeof(T)))
         {
             return value;
         }

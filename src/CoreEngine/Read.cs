@@ -100,6 +100,9 @@ public readonly record struct Read
     /// <summary>The engine reads for itself, as to check for a quorum, so metrics and traces leave it out.</summary>
     internal bool IsProbe { get; init; }
 
+    /// <summary>A backup saves a disputed state too, because it may prove to be the right one.</summary>
+    internal bool IsForBackup { get; init; }
+
     /// <summary>A linearizable read with <see cref="IsProbe"/>.</summary>
     internal static Read Probe => new() { IsProbe = true };
 

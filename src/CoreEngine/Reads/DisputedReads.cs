@@ -12,7 +12,8 @@ internal static class DisputedReads
         Refusal refusal = group.Dispute?.RefusalFor(group) ?? default;
         for (int i = 0; refusal.Code != RefusalCode.None && i < ready.Count; i++)
         {
-            ready[i] = new(ready[i].Request, ReadResult.Refused(refusal));
+            ready[i] = ready[i].Request.Level.IsForBackup ? ready[i]
+                : new(ready[i].Request, ReadResult.Refused(refusal));
         }
     }
 }

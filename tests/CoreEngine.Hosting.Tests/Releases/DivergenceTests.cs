@@ -75,6 +75,9 @@ public class DivergenceTests
 
         QueryResult<long> local = await service[1].QueryAsync(static (IAccount it, int _) => it.Balance, 0, Read.Local);
         Assert.Contains("states differ", local.Point.Refusal.Statement, System.StringComparison.Ordinal);
+        using var backup = new System.IO.MemoryStream();
+        _ = await service.EngineOf(1).BackupAsync(backup);
+        Assert.NotEqual(0, backup.Length);
         foreach (uint replica in (uint[])[2, 3])
         {
             await UntilAsync(async () =>

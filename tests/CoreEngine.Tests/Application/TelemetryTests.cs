@@ -154,7 +154,9 @@ public sealed class TelemetryTests
         _ = await cluster.LeaderAsync();
         await UntilAsync(() =>
         {
+            // Only the leader's read needs a round, and either replica may lead.
             _ = cluster.Group(1).ReadAsync(Read.Linearizable).AsTask();
+            _ = cluster.Group(2).ReadAsync(Read.Linearizable).AsTask();
             return recorder.Value("read.rounds") > 0;
         });
         long[] before = [recorder.Value("read.rounds"), recorder.Value("elections")];

@@ -37,7 +37,8 @@ internal sealed class FieldRow<TMachine>(FieldState<TMachine> state, ObjectCodec
     private readonly (FieldCodec<TMachine> Codec, bool IsImmutable)[] _fields =
         [.. codec.Fields.Select(static it => (it, IObjectCodec.IsLikeItsCopy(it.IsImmutable)))];
 
-    private readonly bool _isImmutable = codec.Fields.TrueForAll(static it => IObjectCodec.IsLikeItsCopy(it.IsImmutable));
+    private readonly bool _isImmutable =
+        codec.Fields.TrueForAll(static it => IObjectCodec.IsLikeItsCopy(it.IsImmutable));
 
     public byte[] Shape => state.ShapeBytes(isExact: true);
 

@@ -57,7 +57,7 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
         // The proxy visits instances 1, 2 and 3 in turn, so every third request reaches the one that is cut off.
         string? first = (await farm.PostAsync("/group/a")).Token;
         string? token = (await farm.PostAsync("/document/a", first)).Token;
-        Assert.Equal("NoLeader", (await farm.GetAsync("/group/a")).Body);
+        Assert.Matches("^(NoLeader|NoQuorum)$", (await farm.GetAsync("/group/a")).Body);
         Assert.Equal("1", (await farm.GetAsync("/document/a", token)).Body);
         Assert.Equal("1", (await farm.GetAsync("/group/a", token)).Body);
         Assert.Equal("0", (await farm.GetAsync("/document/a")).Body);

@@ -74,6 +74,9 @@ public sealed class LogCompressionTests
         QueryResult<ulong> digest = await cluster.Group(replica).QueryAsync<RecordingMachine, ulong, ulong>(
             static (machine, index) => machine.Heads[index], last.Coordinate.Index);
         Assert.True(digest.Point.IsGranted, $"{digest.Point}");
+
+        // The other replica must have stopped applying before its state is enumerated.
+        Assert.True((await cluster.Group(replica == 1 ? 2u : 1u).ReadAsync(Read.Linearizable)).IsGranted);
         RecordingMachine other = cluster.Machine(replica == 1 ? 2u : 1u);
         Assert.All(other.Heads, head => Assert.Equal(head.Value, cluster.Machine(replica).Heads[head.Key]));
         Assert.True(other.Heads.Count > 64 * 4, $"{other.Heads.Count} commands");

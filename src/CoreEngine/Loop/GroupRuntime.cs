@@ -76,9 +76,6 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>Any thread. On a leader, the members that lack an entry which was committed seconds ago.</summary>
     internal uint[] Lagging { get; set; } = [];
 
-    /// <summary>The term and commit index against which <see cref="Lagging"/> is measured next.</summary>
-    internal (ulong Term, ulong Index) Watched { get; set; }
-
     /// <summary>The group's pending writes to the shard's log, and its reads from it.</summary>
     internal GroupLog Log { get; }
 

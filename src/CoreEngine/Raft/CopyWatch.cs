@@ -20,6 +20,9 @@ internal sealed class CopyWatch(EngineLoop loop) : IShardService
     /// <summary>Each ping has the list. A group beyond it is found once its copy lags.</summary>
     private const int StoppedMax = 256;
 
+    /// <summary>The term and commit index of each led group in which a follower was behind at the last check.</summary>
+    private readonly Dictionary<uint, (ulong Term, ulong Index)> _watched = new(16);
+
     private long _nextNs;
 
     public bool Turn()
@@ -38,16 +41,34 @@ internal sealed class CopyWatch(EngineLoop loop) : IShardService
                 (stopped ??= []).Add(group.Id);
             }
 
-            RaftState? state = (group.Driver as RaftDriver)?.Core is RaftCore core ? core.State : null;
-            bool leads = state?.Role == Role.Leader && group.Fault is null;
-            group.Lagging = leads && state!.Term == group.Watched.Term ? FindLagging(state, group.Watched.Index) : [];
-            group.Watched = leads ? (state!.Term, state.CommitIndex) : default;
+            group.Lagging = Watch(group);
         }
 
         loop.PeerMonitor!.Stopped = loop.Services.Find<GroupCatalog>() is { HasUnopened: true } catalog
             ? Encode([.. (stopped ?? []).Concat(catalog.Unopened).Take(StoppedMax)])
             : stopped is null ? [] : Encode([.. stopped.Take(StoppedMax)]);
         return false;
+    }
+
+    private uint[] Watch(GroupRuntime group)
+    {
+        _ = _watched.Remove(group.Id, out (ulong Term, ulong Index) before);
+        if (group.Fault is not null || (group.Driver as RaftDriver)?.Core is not RaftCore core
+            || core.State.Role != Role.Leader)
+        {
+            return [];
+        }
+
+        RaftState state = core.State;
+        for (int i = 0; i < state.Peers.Length; i++)
+        {
+            if (i != state.Self && state.Peers[i].Match < state.CommitIndex)
+            {
+                _watched[group.Id] = (state.Term, state.CommitIndex);
+            }
+        }
+
+        return state.Term == before.Term ? FindLagging(state, before.Index) : [];
     }
 
     private static uint[] FindLagging(RaftState state, ulong committed)

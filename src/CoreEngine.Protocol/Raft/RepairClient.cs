@@ -105,7 +105,7 @@ internal static class RepairClient
         repair.ClearReplies();
         repair.TermsReported = 0;
         repair.Target = 0;
-        repair.Served = (-1, 0, 0, 0, 0);
+        repair.Served = null;
     }
 
     /// <summary>Ends possible log loss once the log durably matches the leader's, up to its reported end.</summary>

@@ -38,13 +38,13 @@ internal static class RepairServer
             state.Log.Pin(range.First);
             SendEntries(state, member, round, range.First, range.Count, EntrySource.Suffix, outputs);
         }
-        else if (state.Repair.Served.Member >= 0)
+        else if (state.Repair.Served is not null)
         {
             Reply(state, member, round, body.First, RepairVerdict.Busy, outputs);
         }
         else
         {
-            state.Repair.Served = (member, body.First, body.Last, body.Term, round);
+            state.Repair.Served = new ServedRepair(member, body.First, body.Last, body.Term, round);
             ulong last = ulong.Min(body.Last, body.First + (ulong)state.Options.AppendEntriesMax - 1);
             outputs.Load(new LoadRequest(state.Options.Replica, body.First, last, body.BytesMax));
         }
@@ -55,12 +55,12 @@ internal static class RepairServer
     /// <summary>Replies to the pending request after the loop has read its entries from disk.</summary>
     internal static void OnLoaded(RaftState state, ulong first, ulong last, Outputs outputs)
     {
-        (int member, ulong wanted, ulong wantedLast, ulong term, ulong round) = state.Repair.Served;
-        state.Repair.Served = (-1, 0, 0, 0, 0);
-        if (member < 0)
+        if (state.Repair.Served is not (int member, ulong wanted, ulong wantedLast, ulong term, ulong round))
         {
             return;
         }
+
+        state.Repair.Served = null;
 
         // The entries may have been truncated or found corrupt during the read.
         RepairVerdict verdict = Classify(state, wanted, wantedLast, term);

@@ -59,8 +59,8 @@ internal sealed class RepairState(StateLoss stateLoss, ulong firstRound)
     /// <summary>The entries of that write.</summary>
     internal (ulong First, ulong Last) Copies { get; set; }
 
-    /// <summary>The peer request that waits for a disk read; its member index is -1 if there is none.</summary>
-    internal (int Member, ulong First, ulong Last, ulong Term, ulong Round) Served { get; set; } = (-1, 0, 0, 0, 0);
+    /// <summary>The peer request that waits for a disk read; null if there is none.</summary>
+    internal ServedRepair? Served { get; set; }
 
     /// <summary>The total number of entries repaired.</summary>
     internal long Repaired { get; set; }
@@ -89,3 +89,6 @@ internal sealed class RepairState(StateLoss stateLoss, ulong firstRound)
         Silent &= ~(1UL << member);
     }
 }
+
+/// <summary>A peer's request for entries. It is a class, so that an idle group holds only a null reference.</summary>
+internal sealed record ServedRepair(int Member, ulong First, ulong Last, ulong Term, ulong Round);

@@ -1,4 +1,5 @@
 using System;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
@@ -16,7 +17,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Further concurrent callers are refused. Requests are rare, and share one snapshot.</summary>
     internal const int WaitersMax = 64;
 
-    private readonly SnapshotRequests _requests = new();
+    /// <summary>Null until the first request, which keeps idle groups small.</summary>
+    private SnapshotRequests? _requests;
     private ShardWaker? _waker;
     private SnapshotTaking? _taking;
     private SnapshotRestoring? _restoring;
@@ -48,7 +50,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal bool IsTaking => _taking is not null;
 
     /// <summary>A requested snapshot has been neither taken nor refused.</summary>
-    internal bool IsRequested => _isRequested || _requests.HasNew;
+    internal bool IsRequested => _isRequested || HasNewRequest;
 
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
     internal bool IsSupported => !_isUnsupported;
@@ -68,7 +70,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     /// <summary>Work is pending or in flight, so the group takes part in every turn.</summary>
     public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
-        || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.IsBusy == true
+        || HasNewRequest || IsDue || Transfer.IsBusy || Signed?.IsBusy == true
         || (ReclaimIndex > 0 && !_isRequested) || Exports is { IsEmpty: false };
 
     /// <summary>The number of snapshots taken here that became durable.</summary>
@@ -101,10 +103,14 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         long.Min(
             Transfer.Deadline, long.Min(Retention?.Deadline ?? long.MaxValue, _taking?.Deadline ?? long.MaxValue)));
 
+    private SnapshotRequests Requests => LazyInitializer.EnsureInitialized(ref _requests, static () => new());
+
+    private bool HasNewRequest => Volatile.Read(ref _requests) is { HasNew: true };
+
     /// <summary>Any thread: requests a snapshot now. The waiter is null if nobody needs the result.</summary>
     internal void Request(TaskCompletionSource<SnapshotResult>? waiter)
     {
-        _requests.Add(waiter);
+        Requests.Add(waiter);
         group.Control.RequestArrived();
     }
 
@@ -197,7 +203,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _restoring?.Cancel();
         Exports?.Cancel();
         var refusal = new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted);
-        _requests.Close(refusal);
+        Requests.Close(refusal);
         Refuse(refusal);
     }
 
@@ -448,21 +454,21 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private bool AcceptRequests()
     {
-        if (!_requests.HasNew)
+        if (!HasNewRequest)
         {
             return false;
         }
 
-        _requests.Accept(group.Frontiers.Applied);
+        Requests.Accept(group.Frontiers.Applied);
         _isRequested = true;
-        _isUnsupported &= !_requests.HasWaiters;
+        _isUnsupported &= !Requests.HasWaiters;
         return true;
     }
 
     /// <summary>Callers do not wait for a blocked state machine, or for a first leader that does not come.</summary>
     private void RefuseIfBlocked()
     {
-        if (!_requests.HasWaiters)
+        if (_requests is not { HasWaiters: true })
         {
             return;
         }
@@ -470,7 +476,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         long leaderless = group.View.Sample.LeaderlessSinceNs;
         if (applier.IsStalled)
         {
-            _requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
+            Requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
         }
         else if ((group.Frontiers.Applied == 0 || applier.IsResuming) && _restoring is null
             && leaderless != 0 && shard.Now - leaderless >= group.LeaderlessTimeoutNs)
@@ -486,7 +492,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             group.ClearProblem(LogEvent.SnapshotFailed);
         }
 
-        _requests.Reply(result);
-        _isRequested = _requests.HasWaiters;
+        _requests?.Reply(result);
+        _isRequested = _requests is { HasWaiters: true };
     }
 }

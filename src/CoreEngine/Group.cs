@@ -448,8 +448,8 @@ public sealed partial class Group
     /// <summary>Reads the commands that the state machine has applied, in order and once each. Those that it
     /// rejected are omitted.</summary>
     /// <param name="after">The last item that the consumer has, from any replica. The default is the start.</param>
-    /// <param name="follow">Whether to wait for new commands. If false, the feed ends once it has passed the commit
-    /// index that this replica knew when the enumeration began.</param>
+    /// <param name="follow">Whether to wait for new commands. If false, the feed ends once it has passed every
+    /// write that was acknowledged before the enumeration began. That needs a quorum.</param>
     /// <param name="cancellationToken">Ends the enumeration.</param>
     /// <returns>The commands. Those that are no longer in the log are replaced by a <see cref="FeedItem.Snapshot"/>,
     /// which can come at any point. A slow consumer delays nothing and holds no log.</returns>

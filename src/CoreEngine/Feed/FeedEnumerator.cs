@@ -13,8 +13,8 @@ internal sealed record FeedEnumerable(
 {
     internal bool IncludesRejected { get; init; }
 
-    /// <summary>Whether it throws on a replica that is cut off, instead of waiting.</summary>
-    internal bool NeedsQuorum { get; init; } = Follows;
+    /// <summary>Whether it throws on a replica that is cut off, instead of waiting or ending early.</summary>
+    internal bool NeedsQuorum { get; init; } = true;
 
     public IAsyncEnumerator<FeedItem> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
         new FeedEnumerator(this, cancellationToken);
@@ -189,7 +189,8 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
     {
         (Refusal refusal, ulong committed) =
             await _feed.CallAsync(() => _feed.Check(position), Token).ConfigureAwait(false);
-        if (refusal.Code == RefusalCode.NotReached)
+        bool needsEnd = _source is { Follows: false, NeedsQuorum: true };
+        if (refusal.Code == RefusalCode.NotReached || (needsEnd && IsValid(refusal)))
         {
             // After a linearizable read, this replica knows every position that had been handed out before it.
             // A read with a token would resume on the thread pool, outside the shard's workers and the simulator.
@@ -202,11 +203,15 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
                     : read.Refusal.IsTransient ? refusal
                     : read.Refusal;
             }
+            else if (needsEnd && !read.IsGranted)
+            {
+                refusal = read.Refusal;
+            }
         }
 
-        return refusal.Code is RefusalCode.None or RefusalCode.NoHistory
-            ? (refusal.Code == RefusalCode.None, committed)
-            : throw new FeedException(refusal);
+        return IsValid(refusal) ? (refusal.Code == RefusalCode.None, committed) : throw new FeedException(refusal);
+
+        static bool IsValid(Refusal it) => it.Code is RefusalCode.None or RefusalCode.NoHistory;
     }
 
     private void Enter(FeedBatch batch)

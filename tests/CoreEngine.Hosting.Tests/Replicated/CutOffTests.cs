@@ -47,7 +47,11 @@ public sealed class CutOffTests : IAsyncLifetime
         Assert.Equal(RefusalCode.NoLeader, (await Assert.ThrowsAsync<FeedException>(() => feed)).Refusal.Code);
         _ = await Assert.ThrowsAsync<InvalidOperationException>(() => late);
         Assert.InRange((Ambient.UtcNow - start).TotalSeconds, 10, 13);
-        Assert.Equal(1, await group.ReadFeedAsync(follow: false).CountAsync());
+
+        // A feed that ended here would look complete.
+        FeedException finite =
+            await Assert.ThrowsAsync<FeedException>(() => group.ReadFeedAsync(follow: false).CountAsync().AsTask());
+        Assert.True(finite.Refusal.IsTransient, finite.Message);
 
         _cluster.Heal();
         (live, feed) = AwaitSecondSeat(group);

@@ -7,6 +7,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -43,8 +44,7 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheS
 
         return new HybridSerializer<T>(JsonOf(
             services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<T>))
-            ?? services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<>))
-            ?? new() { IncludeFields = true }));
+            ?? services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<>))));
     }
 
     public T Deserialize(ReadOnlySequence<byte> source)
@@ -71,9 +71,26 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheS
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "it throws if reflection is turned off")]
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "it throws if reflection is turned off")]
-    private static JsonTypeInfo<T> JsonOf(JsonSerializerOptions options)
+    private static JsonTypeInfo<T> JsonOf(JsonSerializerOptions? options)
     {
+        // An entry does not record its type. One with other members must be a miss, not a value with nulls and zeros.
+        options ??= new()
+        {
+            IncludeFields = true,
+            UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+            RespectRequiredConstructorParameters = true,
+            TypeInfoResolver = JsonSerializerOptions.Default.TypeInfoResolver!.WithAddedModifier(RequireWrittenMembers),
+        };
         options.MakeReadOnly(populateMissingResolver: true);
         return options.GetTypeInfo<T>();
+    }
+
+    private static void RequireWrittenMembers(JsonTypeInfo type)
+    {
+        foreach (JsonPropertyInfo member in type.Properties)
+        {
+            member.IsRequired = member is { Get: not null, ShouldSerialize: null, IsExtensionData: false }
+                && (member.Set is not null || member.IsRequired);
+        }
     }
 }

@@ -295,7 +295,8 @@ internal sealed class ReplicatedHybridCache(
         catch (Exception error)
         {
             // Application code. Another release may have stored another type, which the factory then replaces.
-            monitor.Warn($"treats an entry as missing, because it cannot be read as {typeof(T)}", error);
+            monitor.Warn(
+                $"treats an entry as missing, because it cannot be read as {typeof(T)}", error, affectsHealth: false);
             return false;
         }
     }

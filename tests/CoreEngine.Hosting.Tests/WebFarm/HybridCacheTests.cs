@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Caching;
@@ -253,6 +254,41 @@ public sealed class HybridCacheTests
         index.RecordChange(key);
         return Enumerable.Range(0, int.MaxValue).Select(static i => $"{i}")
             .First(other => index.MayHaveChanged(other, [], since: 0));
+    }
+
+    [SimulatedFact]
+    public async Task An_entry_with_other_members_is_a_miss()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        Assert.False(await HitsAsync(new { Name = "a", Count = 1 }, new { Title = "b", Count = 2 }));
+        Assert.False(await HitsAsync(new { Name = "a" }, new { Name = "b", Count = 2 }));
+        Assert.False(await HitsAsync(new { Name = "a", Count = 1 }, new { Name = "b" }));
+        Assert.False(await HitsAsync(new[] { new { Name = "a" } }, new[] { new { Title = "b" } }));
+        Assert.False(await HitsAsync(new { Length = 1 }, new Optional(null) { Count = 2 }));
+        Assert.True(await HitsAsync(new Optional(null) { Count = 1 }, new Optional("b") { Count = 2 }));
+
+        async Task<bool> HitsAsync<TStored, TRead>(TStored stored, TRead fresh)
+        {
+            bool isMiss = false;
+            await farm.Cache(1).SetAsync("key", stored);
+            _ = await farm.Cache(1).GetOrCreateAsync("key", _ =>
+            {
+                isMiss = true;
+                return new ValueTask<TRead>(fresh);
+            });
+            return !isMiss;
+        }
+    }
+
+    /// <summary>Its JSON lacks some members, and has one that cannot be set.</summary>
+    private sealed record Optional([property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Note)
+    {
+        public int Count { get; set; }
+
+        public int Length => Note?.Length ?? 0;
+
+        [JsonIgnore]
+        public int Local { get; set; }
     }
 
     private sealed class SlowFactory : TaskCompletionSource<string>

@@ -9,8 +9,23 @@ namespace CoreEngine.Analyzers.Generation;
 /// moved. A compiled lambda has only a name that depends on its position.</summary>
 internal static class MigrationHashes
 {
-    /// <returns>None unless the property, or the member that it names, is one list without a spread.</returns>
-    internal static IEnumerable<uint> Of(INamedTypeSymbol type)
+    /// <summary>A table's rows can stay unmigrated for years, so their migrations must not escape the check.</summary>
+    internal static void RequireList(Unit unit)
+    {
+        if (unit.Type.GetMembers("StateMigrations").FirstOrDefault() is { } property)
+        {
+            _ = unit.Require(
+                ItemsOf(unit.Type) is not null,
+                property,
+                "must be one list without a spread, as in '=> [First, Second]', so that the engine notices a migration "
+                    + "that has moved. The items may be declared elsewhere.");
+        }
+    }
+
+    internal static IEnumerable<uint> Of(INamedTypeSymbol type) => ItemsOf(type)?.Select(Hash) ?? [];
+
+    /// <returns>Null unless the property, or the member that it names, is one list without a spread.</returns>
+    private static IEnumerable<SyntaxNode>? ItemsOf(INamedTypeSymbol type)
     {
         SyntaxNode? source = SourceOf(type, "StateMigrations");
         if (source is PropertyDeclarationSyntax { ExpressionBody.Expression: IdentifierNameSyntax other })
@@ -20,8 +35,8 @@ internal static class MigrationHashes
 
         SyntaxNode[] lists = [.. source?.DescendantNodes(static it => !IsList(it)).Where(IsList) ?? []];
         return lists.Length == 1 && !lists[0].ChildNodes().OfType<SpreadElementSyntax>().Any()
-            ? lists[0].ChildNodes().Select(Hash)
-            : [];
+            ? lists[0].ChildNodes()
+            : null;
     }
 
     private static SyntaxNode? SourceOf(INamedTypeSymbol type, string name) =>

@@ -15,12 +15,21 @@ internal static class TableRules
     internal static void Check(Unit unit)
     {
         var initializers = new Initializers(unit);
-        foreach (StoredField field in StoredField.LevelsOf(unit.Type, unit.Project)
-            .SelectMany(static it => it.GetMembers().OfType<IFieldSymbol>())
-            .Where(static it => it.Type.IsTable()).Select(static it => new StoredField(it)))
+        StoredField[] tables =
+        [
+            .. StoredField.LevelsOf(unit.Type, unit.Project)
+                .SelectMany(static it => it.GetMembers().OfType<IFieldSymbol>())
+                .Where(static it => it.Type.IsTable()).Select(static it => new StoredField(it)),
+        ];
+        foreach (StoredField field in tables)
         {
             string? fault = FindFault(field, unit, initializers);
             _ = unit.Require(fault is null, field.Declared, fault ?? "");
+        }
+
+        if (tables.Length > 0)
+        {
+            MigrationHashes.RequireList(unit);
         }
     }
 

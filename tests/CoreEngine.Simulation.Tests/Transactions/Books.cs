@@ -75,7 +75,8 @@ internal sealed partial class Books([NotStored] int release)
     protected override int ApplicationVersion => release / RaisingRelease;
 
     protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-        [.. Enumerable.Repeat(MigrateEach("Cells", CountMigration), ApplicationVersion)];
+        new[] { MigrateEach("Cells", CountMigration) }
+            .SelectMany(it => Enumerable.Repeat(it, ApplicationVersion)).ToArray();
 
     /// <summary>The model: the state that a journal leads to, without the engine.</summary>
     internal static string Replay(Line[] journal)

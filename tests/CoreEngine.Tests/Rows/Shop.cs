@@ -223,7 +223,8 @@ internal static partial class Shop
         private readonly Table<int, int> _accounts = [];
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [.. Enumerable.Repeat(MigrateEach(table, static row => (int)row! + 1), migrations)];
+            new[] { MigrateEach(table, static row => (int)row! + 1) }
+                .SelectMany(it => Enumerable.Repeat(it, migrations)).ToArray();
 
         [Command]
         public void Put(int id) => _accounts[id] = migrations;

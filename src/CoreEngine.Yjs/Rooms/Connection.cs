@@ -229,7 +229,7 @@ internal sealed class Connection(
         UpdateSet merged = new(room.Store.KeepsDeleted, room.Store.Control.Reserve);
         foreach (byte[] update in _batch)
         {
-            _ = merged.Add(access == YjsAccess.ReadWrite ? room.Store.KeepFirst(merged, update) : update);
+            _ = merged.Add(access == YjsAccess.ReadWrite ? room.Store.KeepFirst(merged, update, _reused) : update);
         }
 
         return merged.Encode();
@@ -253,7 +253,16 @@ internal sealed class Connection(
     private async Task ConfirmAsync()
     {
         await FlushAsync().ConfigureAwait(false);
-        confirmation.Request();
+
+        // The room will never have what this client holds under a reused ID.
+        if (_reused.Count == 0)
+        {
+            confirmation.Request();
+        }
+        else
+        {
+            outbox.Add(Messages.NeverSaved());
+        }
     }
 
     private async Task FlushAsync()
@@ -268,7 +277,7 @@ internal sealed class Connection(
             byte[] update = MergeBatch();
             if (access == YjsAccess.ReadWrite)
             {
-                await room.AddAsync(update, outbox.User, isAcknowledged: false).ConfigureAwait(false);
+                await room.AddAsync(update, outbox.User, isAcknowledged: false, _reused).ConfigureAwait(false);
             }
             else if (!room.Store.Read(content => content.Contains(update)))
             {

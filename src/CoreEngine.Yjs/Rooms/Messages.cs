@@ -45,6 +45,10 @@ internal static class Messages
     internal static byte[] ReadOnly() =>
         Write([(byte)MessageType.Auth, PermissionDenied], "The room is read-only. Your edits are not stored."u8);
 
+    internal static byte[] NeverSaved() => Write(
+        [(byte)MessageType.Auth, PermissionDenied],
+        "This copy has other text than the room under the same clientID. Load the room into a new Y.Doc."u8);
+
     internal static bool IsAwareness(ReadOnlySpan<byte> start) => start is [(byte)MessageType.Awareness, ..];
 
     internal static bool HasEdits(ReadOnlySpan<byte> start) =>

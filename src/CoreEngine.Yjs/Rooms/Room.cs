@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.Threading;
 using System.Threading.Tasks;
@@ -109,14 +110,15 @@ internal sealed class Room
     }
 
     /// <summary>Stores a valid update, and notifies the application if it was new.</summary>
-    internal async Task AddAsync(byte[] update, string? user, bool isAcknowledged)
+    /// <param name="reused">Receives the client IDs under which the room keeps other content.</param>
+    internal async Task AddAsync(byte[] update, string? user, bool isAcknowledged, HashSet<long> reused)
     {
         Task notified = Task.CompletedTask;
         try
         {
             Action<byte[]>? notify =
                 Server.Options.OnChange is null ? null : added => notified = NotifyAsync(added, user);
-            await Store.AddAsync(update, Server.Options, notify, isAcknowledged).ConfigureAwait(false);
+            await Store.AddAsync(update, Server.Options, notify, isAcknowledged, reused).ConfigureAwait(false);
         }
         finally
         {

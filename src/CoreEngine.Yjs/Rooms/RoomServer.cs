@@ -132,8 +132,19 @@ internal sealed class RoomServer : IDisposable
     }
 
     /// <summary>Writes as a client does, so that the same seed, limits and compaction apply.</summary>
-    internal Task ApplyAsync(string name, byte[] update, string? user) =>
-        VisitAsync(name, YjsAccess.ReadWrite, room => room.AddAsync(update, user, isAcknowledged: true));
+    internal async Task ApplyAsync(string name, byte[] update, string? user)
+    {
+        HashSet<long> reused = [];
+        await VisitAsync(name, YjsAccess.ReadWrite, room => room.AddAsync(update, user, isAcknowledged: true, reused))
+            .ConfigureAwait(false);
+        if (reused.Count > 0)
+        {
+            throw new ArgumentException(
+                $"The room has other text under the Yjs client ID {reused.Min()}, and keeps that. Only the rest of "
+                + "the update is stored. Make the change again in a Y.Doc with its own random clientID.",
+                nameof(update));
+        }
+    }
 
     /// <summary>Keeps a room loaded during some work, unless a reader would have to create it.</summary>
     internal async Task VisitAsync(string name, YjsAccess access, Func<Room, Task> work)

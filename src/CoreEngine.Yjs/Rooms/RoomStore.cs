@@ -184,10 +184,14 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     /// <summary>Stores a valid update unless it brings nothing new, and reports its new part.</summary>
     internal async Task AddAsync(
-        byte[] update, YjsOptions options, Action<byte[]>? onStored = null, bool isAcknowledged = false)
+        byte[] update,
+        YjsOptions options,
+        Action<byte[]>? onStored = null,
+        bool isAcknowledged = false,
+        HashSet<long>? reused = null)
     {
         int? copies = isAcknowledged && options.Copies <= MemberCount / 2 ? null : int.Min(options.Copies, MemberCount);
-        update = Read(content => KeepFirst(content, update));
+        update = Read(content => KeepFirst(content, update, reused));
         await Reused.SaveAsync().ConfigureAwait(false);
         if (Read(content => content.Contains(update)))
         {

@@ -1,6 +1,8 @@
+using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Yjs.Format;
+using CoreEngine.Yjs.Rooms;
 using CoreEngine.Yjs.Tests.Format;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
@@ -28,6 +30,24 @@ public sealed class ReusedIdTests
         await AssertRoomAsync(site, client, First, Typing("own", 2), Deleting(2, 0, 1));
     }
 
+    [Fact]
+    public async Task A_connection_whose_text_was_dropped_is_not_told_that_it_is_saved()
+    {
+        const byte Saved = 102;
+        await using Site site = await Site.StartAsync(1);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", First);
+        (Client dropped, Client kept) = (await site.JoinAsync(1), await site.JoinAsync(1));
+        await dropped.UpdateAsync(Second);
+        await dropped.SendAsync([Saved]);
+        await dropped.SyncAsync();
+        await kept.UpdateAsync(First);
+        await kept.SendAsync([Saved]);
+
+        await UntilAsync(() => kept.Count(Saved) == 1);
+        await dropped.SyncAsync();
+        Assert.Equal((0, 1), (dropped.Count(Saved), dropped.Count((byte)MessageType.Auth)));
+    }
+
     [Theory]
     [InlineData(true, true)]
     [InlineData(true, false)]
@@ -39,7 +59,7 @@ public sealed class ReusedIdTests
         await site.Engine(1).ApplyYjsUpdateAsync("room", First);
         Client client = await site.JoinAsync(1);
         await AnswerAsync(client);
-        await site.Engine(1).ApplyYjsUpdateAsync("room", Second);
+        _ = await Assert.ThrowsAsync<ArgumentException>(() => site.Engine(1).ApplyYjsUpdateAsync("room", Second));
         if (restarts)
         {
             await client.LeaveAsync();

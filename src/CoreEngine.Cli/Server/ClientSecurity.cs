@@ -26,6 +26,9 @@ internal sealed class ClientSecurity
     private readonly Action<string> _log;
     private readonly Lock _lock = new();
     private volatile Passwords _passwords;
+
+    /// <summary>The passwords of the last files that were accepted.</summary>
+    private Passwords _accepted;
     private volatile SslStreamCertificateContext? _certificate;
     private volatile string? _refusal;
     private long _loadedAtMs = Environment.TickCount64;
@@ -34,7 +37,7 @@ internal sealed class ClientSecurity
     internal ClientSecurity(ReplicaConfig config, Action<string> log)
     {
         (_config, _log) = (config, log);
-        (_passwords, _certificate) = (LoadPasswords(), LoadCertificate());
+        (_passwords, _certificate) = (_accepted = LoadPasswords(), LoadCertificate());
     }
 
     internal static ClientSecurity Open { get; } = new(ReplicaConfig.Defaults, static _ => { });
@@ -129,23 +132,23 @@ internal sealed class ClientSecurity
         }
     }
 
-    /// <summary>A refused file adds no password, but still revokes those that it no longer lists.</summary>
+    /// <summary>A refused file adds no password, but still revokes those that it no longer lists. One that cannot be
+    /// read revokes all.</summary>
     private void ReloadPasswords()
     {
         try
         {
-            (_passwords, _refusal) = (LoadPasswords(), null);
+            (_passwords, _refusal) = (_accepted = LoadPasswords(), null);
         }
         catch (BadInputException error)
         {
             _passwords = new Passwords(
-                StillListed(_passwords.Client, _config.ClientPasswordFile),
-                StillListed(_passwords.Admin, _config.AdminPasswordFile));
+                StillListed(_accepted.Client, _config.ClientPasswordFile),
+                StillListed(_accepted.Admin, _config.AdminPasswordFile));
             if (_refusal != error.Message)
             {
                 _refusal = error.Message;
-                _log("the client port accepts no new password, and none that was removed from a readable file: "
-                    + error.Message);
+                _log("the client port accepts only its earlier passwords that it can still read: " + error.Message);
             }
         }
     }

@@ -21,7 +21,7 @@ internal static class SecretFile
             + "prints one");
 
     /// <summary>The lines of a file that may have been refused. A secret that is not among them is revoked.</summary>
-    /// <returns>Null if the file is unreadable, or is a pipe, which is empty once it has been read.</returns>
+    /// <returns>None if the file is unreadable. Null for a pipe, which is empty once it has been read.</returns>
     internal static string[]? TryReadLines(string path)
     {
         try
@@ -33,7 +33,7 @@ internal static class SecretFile
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return null;
+            return [];
         }
     }
 

@@ -86,7 +86,8 @@ public sealed class ClientSecurityTests : IDisposable
         await File.WriteAllTextAsync(_files.Sub("client"), "new");
         Run(wire, "AUTH old > -WRONGPASS | AUTH new > +OK");
         File.Delete(_files.Sub("client"));
-        Run(wire, "AUTH new > +OK | AUTH x > -WRONGPASS | AUTH x > -WRONGPASS | PING > closed");
+        Run(wire, "AUTH new > -WRONGPASS | AUTH x > -WRONGPASS | PING > closed");
+        await File.WriteAllTextAsync(_files.Sub("client"), "new");
         using RespWire next = replica.Connect();
         Run(next, "GET a > -NOAUTH");
         Assert.StartsWith("[server", next.Call("HELLO", "2", "AUTH", "default", "new"), StringComparison.Ordinal);

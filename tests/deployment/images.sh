@@ -68,6 +68,10 @@ test_server() {
     local round host
     build_image server
     install -D "$root/tools/docker/replica.json" server/replica.json
+    echo "$RANDOM-admin" >server/admin.password
+    echo "$RANDOM-client" >server/client.password
+    local -x REDISCLI_AUTH
+    REDISCLI_AUTH=$(cat server/client.password)
     make_certificates server shop
     for round in 1 2; do
         for host in 1 2 3; do
@@ -77,6 +81,7 @@ test_server() {
         for host in 1 2 3; do
             await prints value redis-cli -h "10.77.0.$host" GET key1
         done
+        [[ $(env -u REDISCLI_AUTH redis-cli -h 10.77.0.1 GET key1) = NOAUTH* ]] || fail "the port needs no password"
         stop_all
     done
     passed "three servers replicate a key, and keep it in new containers"

@@ -191,7 +191,7 @@ public sealed partial class Group
         cancellationToken.ThrowIfCancellationRequested();
         return CheckKeyMemory(command.Length) is { Code: not RefusalCode.None } full
             ? _runtime.Inbox.Refused(full)
-            : KeyedProposals.ProposeAsync(_runtime, command, key, reply, cancellationToken);
+            : KeyedProposals.ProposeAsync(_runtime, command, key, reply, isReserved: false, cancellationToken);
     }
 
     /// <summary>Opens a client session, whose commands take effect exactly once.</summary>

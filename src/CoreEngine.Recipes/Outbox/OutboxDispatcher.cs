@@ -187,7 +187,9 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         // A group that is not typed enters the level at its first idempotency key. This command changes nothing.
         var key = IdempotencyKey.Of("coreengine.outbox.level", TimeSpan.FromMinutes(1));
         byte[] nothing = new ControlCommand.Unpark(default, Discards: false).ToBytes();
-        _ = await _group.Group.ProposeAsync(nothing, key, default, cancellationToken).ConfigureAwait(false);
+        _ = await Idempotency.KeyedProposals
+            .ProposeAsync(_group.Group.Runtime, nothing, key, default, isReserved: true, cancellationToken)
+            .ConfigureAwait(false);
         return new(
             CommandStatus.Refused,
             $"The group must first enter feature level {AcceptLossLevel}. Repeat the call once every member is up "

@@ -13,7 +13,12 @@ namespace CoreEngine.Idempotency;
 internal static class KeyedProposals
 {
     internal static ValueTask<Receipt> ProposeAsync(
-        GroupRuntime group, ReadOnlySpan<byte> command, IdempotencyKey key, Memory<byte> reply, CancellationToken token)
+        GroupRuntime group,
+        ReadOnlySpan<byte> command,
+        IdempotencyKey key,
+        Memory<byte> reply,
+        bool isReserved,
+        CancellationToken token)
     {
         var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries);
         int scale = group.Options.KeyScale ?? int.Max(KeyCapacity.DefaultScale, group.Sessions.GrownKeyScale);
@@ -23,6 +28,7 @@ internal static class KeyedProposals
         identity = group.Configuration.Level >= FeatureLevels.Releases
             ? identity.WithKeyScale(scale, prefersEarly: true)
             : identity.WithKeyScale(int.Min(scale, KeyCapacity.DefaultScale));
-        return group.Inbox.ProposeAsync(command, reply, new ProposalTerms(identity), out _, token);
+        var terms = new ProposalTerms(identity, IsReserved: isReserved);
+        return group.Inbox.ProposeAsync(command, reply, terms, out _, token);
     }
 }

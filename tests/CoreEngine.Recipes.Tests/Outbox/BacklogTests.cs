@@ -270,6 +270,25 @@ public class BacklogTests
         }
     }
 
+    [SimulatedFact]
+    public async Task A_raw_outbox_without_keys_reaches_the_level_for_accepting_a_loss()
+    {
+        await using InMemoryCluster engines = await InMemoryCluster.StartAsync(1);
+        Group group = await engines[1].OpenGroupAsync("mail", new RawMailer(), GroupOptions.Raft());
+        TaskCompletionSource<string> id = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var sink = new DelegateSink(effect =>
+        {
+            _ = id.TrySetResult(effect.Certificate.Id);
+            return DeliveryResult.Applied;
+        });
+        await using var outbox = new OutboxDispatcher(engines[1], group, sink, Fast);
+        _ = (await group.ProposeAsync("a"u8)).EnsureSuccess();
+
+        // There is no such loss, but only a group at that level can say so.
+        Assert.Equal(CommandStatus.Refused, (await outbox.AcceptLossAsync(await id.Task)).Status);
+        await UntilAsync(async () => (await outbox.AcceptLossAsync(await id.Task)).Status == CommandStatus.Rejected);
+    }
+
     /// <summary>Lets a test propose the outbox's commands.</summary>
     private sealed class OpenMailer : RawMailer, IStateMachine
     {

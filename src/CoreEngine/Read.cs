@@ -100,8 +100,8 @@ public readonly record struct Read
     /// <summary>The engine reads for itself, as to check for a quorum, so metrics and traces leave it out.</summary>
     internal bool IsProbe { get; init; }
 
-    /// <summary>A backup saves a disputed state too, because it may prove to be the right one.</summary>
-    internal bool IsForBackup { get; init; }
+    /// <summary>For a backup, since a disputed state may prove right, and for a check that uses no state.</summary>
+    internal bool IgnoresDispute { get; init; }
 
     /// <summary>A linearizable read with <see cref="IsProbe"/>.</summary>
     internal static Read Probe => new() { IsProbe = true };

@@ -157,6 +157,7 @@ internal static class Catalogue
         new("Raft_S59", 5, DigestScenarios.TieStopsNobody),
         new("Raft_S59", 3, DigestScenarios.CopyOutvotesNobody),
         new("Raft_S59", 5, DigestScenarios.LostNotices, "DigestsNotCompared"),
+        new("Raft_S59", 5, DigestScenarios.LostNoticesOfTheLeader),
         new("Raft_S59", 3, DigestScenarios.SnapshotsAndRestarts),
         new("Raft_S60", 1, RestScenarios.IdleGroupsSendNothing, "RestNotSilent"),
         new("Raft_S60", 3, RestScenarios.DeadNodeIsNotTrusted, "TrustsDeadNode"),

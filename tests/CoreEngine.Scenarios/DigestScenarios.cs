@@ -101,6 +101,23 @@ internal static class DigestScenarios
         script.Holds(lost > 0, $"no notice was lost");
     }
 
+    /// <summary>A sound follower hears only the notice of a diverged replica, and still serves.</summary>
+    internal static void LostNoticesOfTheLeader(ulong seed)
+    {
+        using Script script = Started(new WorldOptions { Seed = seed }, (3u, 1UL));
+        _ = script.Rule((in FrameHeader header, ReadOnlySpan<byte> body) =>
+            Frames.Is(header, MessageType.DigestNotice) && header is { From: 1, To: 2 }
+                && DigestBody.TryRead(body, out DigestBody told) && told.Kind == DigestKind.Notice
+                ? FrameFate.Drop
+                : FrameFate.Pass);
+        Propose(script, 2, 40, isLeaderLost: false);
+        UntilStopped(script, 3);
+        script.Throughout(Script.Second, () => script[2].Runtime.Fault is null, "the sound follower runs");
+        Task<QueryResult<int>> read = script[2].CountAsync(Read.Local);
+        script.Until(() => read.IsCompleted, "the read ends");
+        script.Holds(read.Result.IsGranted, $"the sound follower does not serve");
+    }
+
     /// <summary>Sound replicas that lag, restart, or take a snapshot over many indexes raise no alarm.</summary>
     internal static void SnapshotsAndRestarts(ulong seed)
     {

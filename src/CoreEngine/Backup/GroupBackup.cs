@@ -43,7 +43,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
             return;
         }
 
-        Read level = (allowStale ? Read.Local : Read.Linearizable) with { IsForBackup = true };
+        Read level = (allowStale ? Read.Local : Read.Linearizable) with { IgnoresDispute = true };
         ReadResult read = await handle.ReadAsync(level, cancellationToken).ConfigureAwait(false);
 
         // A survivor that has crashed cannot replay its log alone, but its snapshot may be the last copy.

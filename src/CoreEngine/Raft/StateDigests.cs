@@ -20,7 +20,8 @@ namespace CoreEngine.Raft;
 /// </summary>
 /// <remarks>
 /// A lost notice only delays detection: a replica that receives a different digest replies with its own, and a diverged
-/// state also differs at the next index.
+/// state also differs at the next index. Once states differ, replicas repeat equal digests too, because one that has
+/// not heard the leader's would refuse reads.
 /// </remarks>
 internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
 {
@@ -107,7 +108,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
             return ReceiveResult.Accepted;
         }
 
-        if (own != notice.Digest && notice.Kind == DigestKind.Notice)
+        if ((own != notice.Digest || point.Reported.Differs) && notice.Kind == DigestKind.Notice)
         {
             Send(header.From, new DigestBody(notice.Index, own, DigestKind.Reply));
         }
@@ -120,7 +121,9 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     internal void Replaced()
     {
         _board?.Clear();
-        group.Context.Dispute = null;
+
+        // A typed group's dispute has no epoch, and is restored from the reports in the snapshot.
+        group.Context.Dispute = group.Context.Dispute is { Epoch: null } typed ? typed : null;
         _isCopy = group.Context.CopiedAt != 0;
     }
 
@@ -142,6 +145,14 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         }
 
         point.Reported = finding;
+        foreach ((uint replica, ulong digest) in point.Received)
+        {
+            if (!before.Differs && digest == point.Own)
+            {
+                Send(replica, new DigestBody(point.Index, digest, DigestKind.Reply));
+            }
+        }
+
         shard.Counters.DigestDivergences += before.Differs ? 0 : 1;
         shard.Counters.DigestTies += finding.Verdict == DigestVerdict.Tie && before.Verdict != finding.Verdict ? 1 : 0;
         string digests = Describe(point);

@@ -12,7 +12,7 @@ internal static class DisputedReads
         Refusal refusal = group.Dispute?.RefusalFor(group) ?? default;
         for (int i = 0; refusal.Code != RefusalCode.None && i < ready.Count; i++)
         {
-            ready[i] = ready[i].Request.Level.IsForBackup ? ready[i]
+            ready[i] = ready[i].Request.Level.IgnoresDispute ? ready[i]
                 : new(ready[i].Request, ReadResult.Refused(refusal));
         }
     }

@@ -373,6 +373,9 @@ internal sealed partial class GroupReleases : IGroupStage, ISnapshotSection
                 break;
             case ReleaseAction.Report when index > _applier.ResumeIndex:
                 return TryContinue(_comparison.Verify(_ledger, _negotiation.IsCaughtUp, _rebuilds.IsHolding), index);
+            case ReleaseAction.Report:
+                _comparison.RecallDispute(_ledger);
+                break;
             case ReleaseAction.Rebuild when _negotiation.IsCaughtUp:
                 _rebuilds.Received(entry, index, ChecksSource, _comparison.IsDisputed);
                 break;

@@ -50,6 +50,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     /// <summary>The state is a large database that the last start only opened.</summary>
     private bool _isResumed;
 
+    /// <summary>The configuration in which the dispute was found or last made a comparison due.</summary>
+    private ulong _disputedEpoch;
+
     /// <summary>The index of the last snapshot that a Raft leader sent; 0 if none.</summary>
     private ulong _copiedAt;
 
@@ -101,6 +104,18 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         (HasData, _isUnchecked, _probe, Measured, IsDisputed) = (true, true, null, null, false);
         (_copiedAt, _isCopy, group.Dispute) = (copiedAt, copiedAt != 0, null);
         TrackCopy(ledger);
+        RecallDispute(ledger);
+    }
+
+    /// <summary>Handles reports that the state already had at the start, so that a restart ends no dispute.</summary>
+    internal void RecallDispute(ReleaseLedger ledger)
+    {
+        if (ledger.ComparedAt > _copiedAt && group.Options.DigestEvery != 0
+            && VerdictRule.Decide(ledger, group.Configuration, _shard.Replica) is not StateVerdict.Open and var verdict)
+        {
+            group.Dispute =
+                verdict == StateVerdict.Confirmed ? null : FindDispute(ledger, ledger.Find(_shard.Replica)!.Report!);
+        }
     }
 
     /// <summary>Follows this replica's own reports, also in a replay, so that a restart confirms no copy.</summary>
@@ -215,7 +230,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
             return null;
         }
 
-        group.Dispute = FindDispute(ledger, own);
+        (group.Dispute, _disputedEpoch) = (FindDispute(ledger, own), group.Configuration.Epoch);
         bool yields = isCurrent && YieldsToSource(ledger, own);
         if (verdict == StateVerdict.Undecided && !(yields && isHolding))
         {
@@ -249,7 +264,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
                 && (own.IsConclusive || it.Report.IsConclusive || it.Report.Digest != own.Digest),
             static it => it.Replica);
         return differing.Contains(true) && group.Options.Protocol.TrustsPeers
-            ? new(ledger.ComparedAt, group.Configuration.Epoch, [.. differing[false]])
+            ? new(ledger.ComparedAt, Epoch: null, [.. differing[false]])
             : null;
     }
 
@@ -286,10 +301,16 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
 
     private bool IsDue(ReleaseLedger ledger, uint[] members, bool isMixed)
     {
+        if (group.Dispute is not null && _disputedEpoch != group.Configuration.Epoch)
+        {
+            (_isUnchecked, _disputedEpoch) = (true, group.Configuration.Epoch);
+        }
+
         _isUnchecked &= HasData;
         if (_isUnchecked || _commands == 0)
         {
-            bool isPlainRestart = _isResumed && !_isCopy && ledger.ChangedAt <= ledger.ComparedAt;
+            bool isPlainRestart = _isResumed && !_isCopy && group.Dispute is null
+                && ledger.ChangedAt <= ledger.ComparedAt;
             return _isUnchecked && outbox.HasReached(_comparedNs + (isPlainRestart ? PauseNs : SecondNs / 4));
         }
 

@@ -89,6 +89,35 @@ public class DivergenceTests
         await service.ExpectAsync(10);
     }
 
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Neither_a_restart_nor_a_change_of_members_lets_a_disputed_state_be_read(bool restarts)
+    {
+        await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
+        await DriftAsync(service, (2, 7), (3, 8));
+        await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
+        await RepairTests.LeadAsync(service, 1);
+        await service.UntilPausedAsync(2);
+        if (restarts)
+        {
+            Assert.True((await service[2].SnapshotAsync()).IsTaken);
+            await service.DeployAsync<Change>(new(), 2);
+        }
+        else
+        {
+            _ = (await service[1].RemoveAsync(3)).EnsureSuccess();
+        }
+
+        for (int read = 0; read < 100; read++)
+        {
+            Assert.False((await service.ReadAsync(2)).IsGranted, $"read {read} was granted");
+            await Ambient.Delay(20);
+        }
+
+        await service.ExpectAsync(10, 1);
+    }
+
     [SimulatedFact]
     public async Task Two_replicas_that_differ_say_so_while_the_third_is_down()
     {

@@ -41,7 +41,8 @@ internal sealed class RecoverySteps(uint self, Group[] groups, ChangeRequest req
             return view;
         }
 
-        ReadResult read = await group.ReadAsync(Read.Linearizable.Within(ReadTimeout), token).ConfigureAwait(false);
+        Read level = Read.Linearizable.Within(ReadTimeout) with { IgnoresDispute = true };
+        ReadResult read = await group.ReadAsync(level, token).ConfigureAwait(false);
         return read.IsGranted ? view with { Leader = group.Status.Leader } : view;
     }
 

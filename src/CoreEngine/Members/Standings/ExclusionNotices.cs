@@ -28,7 +28,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     private const string Export = "Emptying its directory lets it rejoin, and loses the writes that only it has. To "
         + "keep a copy, first run 'coreengine backup --allow-stale' at this replica";
 
-    private static readonly Read ReviewRead = Read.Probe.Within(TimeSpan.FromSeconds(2));
+    private static readonly Read ReviewRead = Read.Probe.Within(TimeSpan.FromSeconds(2)) with { IgnoresDispute = true };
 
     private readonly ShardContext _shard = loop.Shard;
 

@@ -17,7 +17,7 @@ public sealed class KeyRingAgeTests
 {
     [Fact]
     public Task Keys_are_used_for_a_day_after_a_quorum_has_confirmed_them() =>
-        new VirtualEnvironment(1).RunAsync(UseKeysAsync, TimeSpan.FromDays(3));
+        new VirtualEnvironment(1).RunAsync(UseKeysAsync, TimeSpan.FromDays(5));
 
     private static async Task UseKeysAsync()
     {
@@ -35,6 +35,12 @@ public sealed class KeyRingAgeTests
 
         store.OutageCause = null;
         await UseAfterAsync(hours: 0);
+
+        // An idle instance has asked for no confirmation, so a short outage does not count against it.
+        await Ambient.Delay(TimeSpan.FromHours(30));
+        store.OutageCause = "an election";
+        await UseAfterAsync(hours: 0);
+        _ = await Assert.ThrowsAsync<CryptographicException>(() => UseAfterAsync(hours: 1));
 
         async Task UseAfterAsync(int hours)
         {

@@ -26,6 +26,10 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
     private long _confirmedAt = Ambient.TickCount;
     private long _askedAt = Ambient.TickCount;
 
+    /// <summary>When a confirmation first failed since then. An instance that was idle for a day has asked for none,
+    /// and must not fail its first requests because they meet an election.</summary>
+    private long _failedAt = long.MaxValue;
+
     /// <summary>Replaces the default, the content root, which can differ between instances.</summary>
     public string Discriminator => store.Name;
 
@@ -93,7 +97,7 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
         bool isOverdue = now - Volatile.Read(ref _confirmedAt) > UnconfirmedMsMax;
         bool asks = isOverdue
             || (now - askedAt > ConfirmEveryMs && Interlocked.CompareExchange(ref _askedAt, now, askedAt) == askedAt);
-        return asks && TryCatchUp() is { } cause && isOverdue
+        return asks && TryCatchUp() is { } cause && isOverdue && now - Volatile.Read(ref _failedAt) > ConfirmEveryMs
             ? throw new IOException(
                 $"No quorum of group '{store.Name}' has confirmed the keys for a day, so they may lack a revocation. "
                 + $"Restore the quorum, or restart this replica to use its keys for another day. {cause}")
@@ -107,6 +111,11 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
         if (cause is null)
         {
             Volatile.Write(ref _confirmedAt, Ambient.TickCount);
+            Volatile.Write(ref _failedAt, long.MaxValue);
+        }
+        else
+        {
+            _ = Interlocked.CompareExchange(ref _failedAt, Ambient.TickCount, long.MaxValue);
         }
 
         return cause;

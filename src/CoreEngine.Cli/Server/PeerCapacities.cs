@@ -1,5 +1,4 @@
 using System;
-using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
@@ -8,15 +7,15 @@ using System.Threading.Tasks;
 namespace CoreEngine.Cli.Server;
 
 /// <summary>Finds the member that can hold the least data, because every member must store every write.</summary>
-/// <remarks>A member that is down keeps its last answer, since it has to catch up. One that runs 0.6.0 gives none.
-/// </remarks>
+/// <remarks>A member that is down keeps its limit, since it has to catch up. A lower capacity does not last, because a
+/// restart empties its heap. A member that runs 0.6.0 gives no answer.</remarks>
 internal sealed class PeerCapacities(Engine engine, Group group, MemoryBudget memory)
 {
     private const string Call = "coreengine.server.capacity";
 
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<uint, long> _answers = [];
+    private readonly Dictionary<uint, (long Capacity, long Limit)> _answers = [];
 
     internal async Task RunAsync(CancellationToken stop)
     {
@@ -26,8 +25,7 @@ internal sealed class PeerCapacities(Engine engine, Group group, MemoryBudget me
             return;
         }
 
-        using IDisposable handler =
-            engine.Calls.Register(Call, (_, _, _) => new(BitConverter.GetBytes(memory.Capacity)));
+        using IDisposable handler = engine.Calls.Register(Call, (_, _, _) => new(Answer()));
         try
         {
             (ulong Applied, long Refusals) seen;
@@ -45,6 +43,9 @@ internal sealed class PeerCapacities(Engine engine, Group group, MemoryBudget me
         }
     }
 
+    private byte[] Answer() =>
+        [.. BitConverter.GetBytes(memory.Capacity), .. BitConverter.GetBytes(memory.DataBytesMax)];
+
     /// <summary>An idle server asks nobody.</summary>
     private (ulong Applied, long Refusals) Activity() => (group.Frontiers.Applied, memory.Refusals);
 
@@ -59,17 +60,23 @@ internal sealed class PeerCapacities(Engine engine, Group group, MemoryBudget me
             await Task.WhenAll(peers.Select(peer => engine.Calls.CallAsync(peer, Call, default, CallTimeout, stop)));
         foreach ((uint peer, CallResult result) in peers.Zip(results))
         {
-            if (result.Status is CallStatus.Replied or CallStatus.NoHandler)
+            if (result is { Status: CallStatus.Replied, Reply: { Length: >= 2 * sizeof(long) } reply })
             {
-                _answers[peer] = result.Status == CallStatus.Replied
-                    && BinaryPrimitives.TryReadInt64LittleEndian(result.Reply.Span, out long bytes)
-                    ? bytes
-                    : _answers.GetValueOrDefault(peer, long.MaxValue);
+                _answers[peer] = (BitConverter.ToInt64(reply.Span), BitConverter.ToInt64(reply.Span[sizeof(long)..]));
+            }
+            else if (result.Status == CallStatus.Unreachable
+                && _answers.TryGetValue(peer, out (long Capacity, long Limit) last))
+            {
+                _answers[peer] = (last.Limit, last.Limit);
+            }
+            else if (result.Status is CallStatus.Replied or CallStatus.NoHandler)
+            {
+                _ = _answers.TryAdd(peer, (long.MaxValue, long.MaxValue));
             }
         }
 
-        memory.Smallest = peers.Where(_answers.ContainsKey).Select(peer => new PeerCapacity(peer, _answers[peer]))
-            .MinBy(static it => it.Bytes);
+        memory.Smallest = peers.Where(_answers.ContainsKey)
+            .Select(peer => new PeerCapacity(peer, _answers[peer].Capacity)).MinBy(static it => it.Bytes);
     }
 }
 

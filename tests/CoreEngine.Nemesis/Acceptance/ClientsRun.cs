@@ -29,8 +29,9 @@ internal sealed class ClientsRun(
 
     private static readonly uint[] Three = [1, 2, 3];
 
-    /// <summary>Well below the 15 s after which a replica disconnects a silent client anyway.</summary>
-    private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(5);
+    /// <summary>A replica waits 5 s to deliver its replies, and 2 s for its clients to close. That is well below the
+    /// 15 s after which it disconnects a silent client anyway.</summary>
+    private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(10);
 
     private readonly AcceptanceRun _checks = new(replicas, load, say);
     private readonly AcceptanceRun _clientChecks = new(clients, load, say);

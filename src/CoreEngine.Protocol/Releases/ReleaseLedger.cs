@@ -114,7 +114,7 @@ internal sealed class ReleaseLedger
                 reader.Flag() ? StateReport.Read(ref reader) : null));
         }
 
-        return format == ledger.Format && reader.IsComplete ? ledger : null;
+        return format == ledger.Format && hasRows == ledger.HasRows && reader.IsComplete ? ledger : null;
     }
 
     internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;

@@ -82,7 +82,7 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
     [Trait("Category", "Long")]
     [InlineData("group")]
     [InlineData("document")]
-    public async Task Ten_thousand_pairs_are_stale_only_without_the_header(string kind)
+    public async Task Ten_thousand_pairs_are_stale_only_for_a_document_without_the_header(string kind)
     {
         const int Clients = 20;
         const int PairsEach = 500;
@@ -97,7 +97,9 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
 
         output.WriteLine($"{kind}: {staleWith} stale reads with the header, {staleWithout} without");
         Assert.Equal(0, staleWith);
-        Assert.NotEqual(0, staleWithout);
+
+        // A group is read linearizably for a client without a position.
+        Assert.Equal(kind == "document", staleWithout > 0);
     }
 
     [Fact]

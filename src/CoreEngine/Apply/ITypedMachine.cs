@@ -9,7 +9,8 @@ internal interface ITypedMachine
     /// <summary>Any thread. Null unless the commands run only at the leader.</summary>
     IRowState? Rows { get; }
 
-    /// <summary>Any thread: the bytes of all commands that this instance has decoded, after decompression.</summary>
+    /// <summary>Any thread: the bytes of all commands that this instance has decoded, after decompression and with
+    /// the escapes that a snapshot adds.</summary>
     long CommandBytes { get; }
 
     /// <summary>Any thread: what the commands of an in-memory state have allocated, with their garbage.</summary>

@@ -192,7 +192,7 @@ public abstract partial class TypedStateMachine<TCommand, TReply> : IReleasedMac
     {
         command = default!;
         rejection = default;
-        _cursor.CommandBytes += bytes.Length;
+        _cursor.CommandBytes += EscapedSize.Of(bytes);
         if (_skips?.Invoke(context) == true)
         {
             _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");

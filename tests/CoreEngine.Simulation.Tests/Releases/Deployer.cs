@@ -103,7 +103,7 @@ internal sealed class Deployer(IPlatform platform, Node[] nodes, ReleaseHistory 
         {
             bool differs = node is { IsServing: true, ReportsDivergence: true, Runtime.Options.Rebuild: false }
                 && node.Bank.Inspect().Stray != source!.Bank.Inspect().Stray && (plan.IsHotStuff || leader == source);
-            if (node.HasDiverged || differs)
+            if (node.NeedsRebuild(release) || differs)
             {
                 Deploy(node, release, rebuilds: true);
             }

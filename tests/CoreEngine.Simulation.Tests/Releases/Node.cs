@@ -53,6 +53,11 @@ internal sealed class Node(uint id, IPlatform platform, ReleaseHistory history, 
 
     internal bool ReportsDivergence => Runtime.Context.Problems.ContainsKey(LogEvent.StateDiverged);
 
+    /// <summary>It has diverged, or gives another result although it runs the right release.</summary>
+    internal bool NeedsRebuild(AppRelease right) => HasDiverged || (IsUp && Release == right && !Runtime.Options.Rebuild
+        && Runtime.Context.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? pause)
+        && pause.Contains("gave another result", StringComparison.Ordinal));
+
     internal ReleaseLedger Ledger => ReleaseLedger.Read(GroupReleases.Of(Runtime)!.Capture().Span)!;
 
     public override string ToString() => $"replica {id} ({Release.Name})";

@@ -17,7 +17,9 @@ while read -ra arguments; do
     run ./build.sh bench "${arguments[@]}"
 done <<'COMMANDS'
 width
-cost
+cost --rows server
+cost --rows hosts
+cost --rows sizes --seconds 15
 farm --seconds 2.5
 cache --seconds 30
 clients

@@ -87,7 +87,8 @@ internal sealed partial class BooksMonitor
 
         LinearizabilityVerdict verdict = LinearizabilityChecker.Check([.. _events.OrderBy(static it => it.Time).Select(
             static (it, index) => new HistoryEvent(
-                index, it.Time, it.Process, it.Type, it.Step.Function, it.Step.Key, it.Step.Value, it.Step.Expected))]);
+                index, it.Time, it.Process, it.Type, it.Step.Function, it.Step.Key, it.Step.Value, it.Step.Expected))],
+            new CheckerLimits { MemoryBytesMax = 2L << 30, StepsMax = 500_000_000 });
         Require(verdict.Verdict == Verdict.Linearizable, $"history: {verdict.Explanation}");
     }
 

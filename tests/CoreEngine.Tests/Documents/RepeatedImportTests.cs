@@ -84,4 +84,34 @@ public sealed class RepeatedImportTests
         Assert.Equal(105, (await cart.Counter("n").ReadAsync()).Value);
         Assert.Equal((105, 0), (other.View.Read(other.Counter("n")), other.RefusedChanges.Count));
     }
+
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_retry_is_applied_once_if_only_one_client_knows_nodes_under_it(bool authorIsFirst)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document drive = await cluster.Engine(1).Documents.OpenAsync("drive");
+        _ = (await drive.Counter("n").AddAsync(long.MaxValue)).EnsureSuccess();
+        var author = new LocalDocument("drive");
+        (DocumentTree tree, ItemId folder) = (author.Tree("files"), ItemId.New());
+        Commit(author, new DocumentChange().Insert(tree, folder, ItemPosition.Last(), "f").Add(author.Counter("n"), 5));
+        var other = LocalDocument.Load(author.Save());
+        Commit(author, new DocumentChange().Insert(tree, ItemId.New(), ItemPosition.Last(folder), "child"));
+        _ = await drive.ImportAsync(author.ExportPending());
+        _ = (await drive.Counter("n").AddAsync(-long.MaxValue)).EnsureSuccess();
+
+        LocalDocument[] clients = authorIsFirst ? [author, other] : [other, author];
+        foreach (LocalDocument client in clients)
+        {
+            Assert.Equal(1, client.Import((await drive.ExportAsync(client.Version())).Value).RefusedChanges);
+            Assert.True(client.RetryRefused(0).IsApplied);
+        }
+
+        await SyncAsync(clients[0], drive);
+        await SyncAsync(clients[1], drive);
+        await SyncAsync(author, drive);
+        Assert.Equal(5, (await drive.Counter("n").ReadAsync()).Value);
+        Assert.Equal("child", Assert.Single(author.View.Children(tree, folder)).Text);
+    }
 }

@@ -111,31 +111,23 @@ internal sealed class ClientState
     /// timestamp. If the ledger has forgotten that time, the retry is a new change of this client.</remarks>
     internal OperationRefusal Retry(int index, bool skipsOrdered, long wallNs)
     {
-        (RefusalCode code, ClientChange change) = Refused[index];
-        _steps.Clear();
-        for (var steps = new ByteReader(change.Steps); Operation.TryRead(ref steps, out Operation step);)
+        (RefusalCode code, ClientChange whole) = Refused[index];
+        (ClientChange change, ClientChange? moves) = DependentMoves.Split(whole);
+        if (StatusIn(State.Store, RetryIdOf(change.Id, isWhole: !skipsOrdered || !change.NeedsOrder))
+            == ChangeStatus.Expired)
         {
-            if (!skipsOrdered || !ClientChange.IsReplayed(step.Code))
-            {
-                Operation.Write(_steps, step.Code, step.Path, step.Element, step.Value);
-            }
+            // Its new ID would sort after the moves.
+            (change, moves) = (whole, null);
         }
 
         Refused.RemoveAt(index);
-        ChangeId id = RetryIdOf(change.Id, isWhole: _steps.Length == change.Steps.Length);
-        ChangeStatus status = StatusIn(State.Store, id);
-        if (status == ChangeStatus.Applied)
+        OperationRefusal refusal = PushRetry(change, skipsOrdered, wallNs);
+        if (refusal == OperationRefusal.None && moves is not null)
         {
-            return OperationRefusal.None;
+            (whole, refusal) = (moves, PushRetry(moves, skipsOrdered: false, wallNs));
         }
 
-        bool isExpired = status == ChangeStatus.Expired;
-        id = isExpired ? new ChangeId(_writer, new HybridClock(ulong.Max(_clock, id.Timestamp)).Next(wallNs)) : id;
-        List<ClientChange> later = _pending.PopAfter(id);
-        OperationRefusal refusal = PushSteps(id, isExpired ? _heads : [], ClientChange.BasisOf([change]), []);
-        later.Reverse();
-        later.ForEach(Push);
-        Refused.InsertRange(index, refusal == OperationRefusal.None ? [] : [(code, change)]);
+        Refused.InsertRange(index, refusal == OperationRefusal.None ? [] : [(code, whole)]);
         return refusal;
     }
 
@@ -234,6 +226,33 @@ internal sealed class ClientState
 
     private static ChangeStatus StatusIn(DotStore store, ChangeId id) =>
         ClientLedger.StatusOf(store, ClientLedger.Find(store, 0), id);
+
+    private OperationRefusal PushRetry(ClientChange change, bool skipsOrdered, long wallNs)
+    {
+        _steps.Clear();
+        for (var steps = new ByteReader(change.Steps); Operation.TryRead(ref steps, out Operation step);)
+        {
+            if (!skipsOrdered || !ClientChange.IsReplayed(step.Code))
+            {
+                Operation.Write(_steps, step.Code, step.Path, step.Element, step.Value);
+            }
+        }
+
+        ChangeId id = RetryIdOf(change.Id, isWhole: _steps.Length == change.Steps.Length);
+        ChangeStatus status = StatusIn(State.Store, id);
+        if (status == ChangeStatus.Applied)
+        {
+            return OperationRefusal.None;
+        }
+
+        bool isExpired = status == ChangeStatus.Expired;
+        id = isExpired ? new ChangeId(_writer, new HybridClock(ulong.Max(_clock, id.Timestamp)).Next(wallNs)) : id;
+        List<ClientChange> later = _pending.PopAfter(id);
+        OperationRefusal refusal = PushSteps(id, isExpired ? _heads : [], ClientChange.BasisOf([change]), []);
+        later.Reverse();
+        later.ForEach(Push);
+        return refusal;
+    }
 
     /// <summary>The ID of a change's first retry that no replica is known to have refused.</summary>
     private ChangeId RetryIdOf(ChangeId id, bool isWhole)

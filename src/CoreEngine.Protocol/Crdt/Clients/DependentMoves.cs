@@ -43,7 +43,7 @@ internal sealed class DependentMoves
         {
             if (ChangeId.Compare(child.Change, refused.Id) > 0 && bytes.Length + child.Step.Length <= BytesMax)
             {
-                // A change holds no timestamp beyond its own. The retry gets a new ID in any case.
+                // A change holds no timestamp beyond its own.
                 id = id with { Timestamp = ulong.Max(id.Timestamp, child.Change.Timestamp + 2) };
                 bytes.Raw(child.Step);
             }
@@ -51,16 +51,46 @@ internal sealed class DependentMoves
 
         // A timestamp at its upper limit cannot be raised. The nodes then stay in the trash.
         VersionVector basis = ClientChange.BasisOf([refused]);
-        return ClientChange.Parse(ClientChange.Encode(id, refused.Parents, basis, bytes.Written)) ?? refused;
+        ChangeId[] parents = id == refused.Id ? [] : [refused.Id with { Writer = WriterOfMoves(id) }];
+        return ClientChange.Parse(ClientChange.Encode(id, parents, basis, bytes.Written)) ?? refused;
     }
+
+    /// <summary>Separates a result of <see cref="AppendTo"/> into the refused change with its own ID, and the moves.
+    /// Clients differ in the moves that they know, so only the first part is the same at all of them.</summary>
+    /// <remarks>A retry has no use for the parents, so the only parent keeps the refused change's timestamp.</remarks>
+    internal static (ClientChange Refused, ClientChange? Moves) Split(ClientChange change)
+    {
+        if (change.Parents is not [var mark] || mark.Writer != WriterOfMoves(change.Id))
+        {
+            return (change, null);
+        }
+
+        (var own, var moves) = (new ByteBuffer(change.Bytes.Length), new ByteBuffer(256));
+        for (var steps = new ByteReader(change.Steps); Operation.TryRead(ref steps, out Operation step);)
+        {
+            bool isAppended = IsMove(step) && LwwRule.TimestampOf(step.Value) > mark.Timestamp;
+            Operation.Write(isAppended ? moves : own, step.Code, step.Path, step.Element, step.Value);
+        }
+
+        return PartOf(change.Id with { Timestamp = mark.Timestamp }, own) is { } refused
+            ? (refused, PartOf(change.Id with { Writer = mark.Writer }, moves))
+            : (change, null);
+
+        ClientChange? PartOf(ChangeId id, ByteBuffer steps) =>
+            ClientChange.Parse(ClientChange.Encode(id, [], ClientChange.BasisOf([change]), steps.Written));
+    }
+
+    private static ulong WriterOfMoves(ChangeId refused) => StateHash.Mix(refused.Writer, 0) | 1;
+
+    private static bool IsMove(in Operation step) => (ClientStep)step.Code == ClientStep.Put
+        && ObjectPath.KindOf(step.Path) == ObjectKind.Tree && SequenceEntries.IsPlacement(step.Element);
 
     private static List<Move> MovesOf(ClientChange change)
     {
         List<Move> moves = [];
         for (var steps = new ByteReader(change.Steps); Operation.TryRead(ref steps, out Operation step);)
         {
-            if ((ClientStep)step.Code == ClientStep.Put && ObjectPath.KindOf(step.Path) == ObjectKind.Tree
-                && SequenceEntries.IsPlacement(step.Element))
+            if (IsMove(step))
             {
                 // The move to the trash takes the next timestamp. This one follows it, and precedes a user's later one.
                 byte[] value = step.Value.ToArray();

@@ -23,7 +23,6 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
         var acks = new Dictionary<ulong, ulong>();
         using (HostProcess host = await HostProcess.StartAsync(directory))
         {
-            // Two spare segments are prepared in the background after the start; this is longer.
             host.Run(200, 1);
             Assert.Equal("done 200", await host.ReadAcksAsync(acks));
             string flags = $"-s 40 -e trace={Calls} -e inject={host.DurableCall}:error=EIO:when=5";
@@ -43,10 +42,13 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
                     lines, static line => line.Contains("(INJECTED)", StringComparison.Ordinal));
                 Assert.True(failed >= 0, "nothing was injected");
                 string[] after = lines[(failed + 1)..];
-                Assert.DoesNotContain(after, static line => Strace.IsStart(line, "pwritev2"));
-                Assert.DoesNotContain(after, static line => Strace.IsStart(line, "pwrite64"));
-                Assert.DoesNotContain(after, static line => Strace.IsStart(line, "fdatasync"));
-                Assert.DoesNotContain(after, static line => Strace.IsStart(line, "fsync"));
+
+                // The preparation of a spare segment may have one call queued on another thread.
+                string thread = lines[failed].Split(' ')[0];
+                int log = FileOf(lines[..(failed + 1)].Last(line => line.Split(' ')[0] == thread && IsDiskCall(line)));
+                string[] late = Array.FindAll(after, IsDiskCall);
+                Assert.DoesNotContain(late, line => FileOf(line) == log);
+                Assert.InRange(late.Length, 0, 1);
                 Assert.DoesNotContain(after, static line => line.Contains("\"ack ", StringComparison.Ordinal));
                 Assert.Contains(after, static line => line.Contains("\"fault ", StringComparison.Ordinal));
             }
@@ -87,6 +89,11 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
         notes.WriteLine($"{durable} durable writes for {Count} proposals");
         Assert.InRange(durable, 1, Count / 2);
     }
+
+    private static bool IsDiskCall(string line) =>
+        Array.Exists(["pwritev2", "pwrite64", "fdatasync", "fsync"], call => Strace.IsStart(line, call));
+
+    private static int FileOf(string line) => int.Parse(line.Split('(', ',', ')', '<')[1], null);
 
     private static bool IsDurable(string line) =>
         Strace.IsSuccess(line, "pwritev2") || Strace.IsSuccess(line, "fdatasync");

@@ -138,9 +138,13 @@ public sealed class RebuildScenarioTests
         diverged.Runtime.Snapshots.Request(null);
         Run(platform, clients, nodes, () => diverged.HasDiverged, callAt: leader);
         Group stopped = diverged.Group;
+        string verdict = diverged.Runtime.Fault!.Reason;
         platform.Restart(diverged.Id, isOrderly: true, Second);
         Run(platform, clients, nodes, () => diverged.HasDiverged && diverged.Group != stopped, callAt: null);
         Assert.NotEqual(0, diverged.Bank.Inspect().Stray);
+
+        // It names the index, so the replay gave it, and not a later comparison.
+        Assert.Equal(verdict, diverged.Runtime.Fault!.Reason);
     }
 
     private static void Run(RaftPlatform platform, Clients clients, Node[] nodes, Func<bool> until, Node? callAt)

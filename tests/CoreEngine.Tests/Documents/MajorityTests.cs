@@ -61,6 +61,7 @@ public sealed class MajorityTests
         }
 
         Assert.Equal(Outcome.Acknowledged, (await all[0].Counter("n").AddAsync(1, copies: 1)).Outcome);
+        Assert.Equal(Outcome.LocalOnly, (await all[0].Counter("two").AddAsync(1, copies: 2)).Outcome);
         Assert.Equal(Outcome.LocalOnly, (await all[0].WaitForCopiesAsync(first)).Outcome);
         ValueTask<DocumentReceipt> waiting = all[0].WaitForCopiesAsync(first);
         Heal(cluster);

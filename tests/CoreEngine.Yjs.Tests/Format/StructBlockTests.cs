@@ -60,14 +60,17 @@ public sealed class StructBlockTests
     public void Loading_and_sending_a_room_takes_no_object_for_each_struct()
     {
         byte[] room = Words(10_000);
-        var set = new UpdateSet();
+        byte[] sent = [];
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        set.Add(room);
-        set.Add(Deletion(35_000, 3));
-        byte[] sent = set.Encode();
+        long allocated = AllocationMeter.Least(() =>
+        {
+            var set = new UpdateSet();
+            set.Add(room);
+            set.Add(Deletion(35_000, 3));
+            sent = set.Encode();
+        });
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 5L * room.Length);
+        Assert.InRange(allocated, 0, 5L * room.Length);
         Assert.Equal(69_997, YjsUpdate.Measure(sent).Clocks);
     }
 

@@ -109,7 +109,7 @@ public static class YjsExtensions
     /// <param name="user">The author that <see cref="YjsOptions.OnChange"/> reports.</param>
     /// <param name="cancellationToken">Cancels the wait. The update may still be stored.</param>
     /// <exception cref="ArgumentException">The name or update is invalid or too large, or the update reuses a client
-    /// ID for other text than the room has.</exception>
+    /// ID for other content than the room has.</exception>
     /// <exception cref="InvalidOperationException"><see cref="MapYjs"/> was not called.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
     /// <exception cref="System.IO.IOException">The room is full or was deleted meanwhile, or the write failed or has

@@ -65,10 +65,9 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
 
     /// <summary>Keeps the first version of each clock, as Yjs does.</summary>
     /// <param name="update">The update.</param>
-    /// <param name="otherTexts">Gets the clients whose text differs. Other values may only be encoded differently.
-    /// </param>
+    /// <param name="reused">Gets the clients whose content differs in more than its encoding.</param>
     /// <returns>A valid update's new clocks and deletions, or null if it contradicts nothing.</returns>
-    internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update, HashSet<long>? otherTexts = null)
+    internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update, HashSet<long>? reused = null)
     {
         if (_clients.Count == 0)
         {
@@ -85,10 +84,10 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
             return null;
         }
 
-        _ = rewrites.RemoveAll(static it => it.Piece.HasSplitPair || it.Held!.HasSplitPair);
-        otherTexts?.UnionWith(rewrites.Where(static it => it.Piece.Kind == Kind.String || it.Held!.Kind == Kind.String)
-            .Select(static it => it.Piece.Client));
-        return NewIn(update, [.. rewrites.Select(static it => it.Piece.Client)]);
+        HashSet<long> others =
+            [.. rewrites.Where(static it => Versions.Differ(it.Piece, it.Held!)).Select(static it => it.Piece.Client)];
+        reused?.UnionWith(others);
+        return NewIn(update, others);
     }
 
     /// <summary>Returns the clocks and deletions of a valid update that this set lacks.</summary>

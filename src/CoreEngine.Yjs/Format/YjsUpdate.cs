@@ -30,18 +30,18 @@ internal static class YjsUpdate
 
     internal const int DecodedPartBytes = 256;
 
-    private const byte BytesTag = 116;
-    private const byte ArrayTag = 117;
-    private const byte ObjectTag = 118;
-    private const byte StringTag = 119;
-    private const byte TrueTag = 120;
-    private const byte FalseTag = 121;
-    private const byte BigIntegerTag = 122;
-    private const byte DoubleTag = 123;
-    private const byte FloatTag = 124;
-    private const byte IntegerTag = 125;
-    private const byte NullTag = 126;
-    private const byte UndefinedTag = 127;
+    internal const byte BytesTag = 116;
+    internal const byte ArrayTag = 117;
+    internal const byte ObjectTag = 118;
+    internal const byte StringTag = 119;
+    internal const byte TrueTag = 120;
+    internal const byte FalseTag = 121;
+    internal const byte BigIntegerTag = 122;
+    internal const byte DoubleTag = 123;
+    internal const byte FloatTag = 124;
+    internal const byte IntegerTag = 125;
+    internal const byte NullTag = 126;
+    internal const byte UndefinedTag = 127;
 
     // The shared types are array, map, text, XML element, XML fragment, XML hook and XML text.
     private const int XmlElementType = 3;

@@ -24,7 +24,7 @@ internal sealed class Connection(
     private ArrayBufferWriter<byte> _message = new();
     private int _batchBytes;
 
-    /// <summary>The IDs under which this client has other text than the room.</summary>
+    /// <summary>The IDs under which this client has other content than the room.</summary>
     private readonly HashSet<long> _reused = [];
 
     /// <summary>The IDs that the last state vector omitted, and the number of state vectors without a reply.</summary>

@@ -47,7 +47,7 @@ internal static class Messages
 
     internal static byte[] NeverSaved() => Write(
         [(byte)MessageType.Auth, PermissionDenied],
-        "This copy has other text than the room under the same clientID. Load the room into a new Y.Doc."u8);
+        "This copy has other content than the room under the same clientID. Load the room into a new Y.Doc."u8);
 
     internal static bool IsAwareness(ReadOnlySpan<byte> start) => start is [(byte)MessageType.Awareness, ..];
 

@@ -7,7 +7,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Yjs.Rooms;
 
-/// <summary>The client IDs under which a room has received two different texts. Thread-safe.</summary>
+/// <summary>The client IDs under which a room has received two different edits. Thread-safe.</summary>
 internal sealed class ReusedIds(Document document)
 {
     private const int CountMax = 256;

@@ -140,8 +140,8 @@ internal sealed class RoomServer : IDisposable
         if (reused.Count > 0)
         {
             throw new ArgumentException(
-                $"The room has other text under the Yjs client ID {reused.Min()}, and keeps that. Only the rest of "
-                + "the update is stored. Make the change again in a Y.Doc with its own random clientID.",
+                $"The room has other content under the Yjs client ID {reused.Min()}, and keeps that. Only the rest "
+                + "of the update is stored. Make the change again in a Y.Doc with its own random clientID.",
                 nameof(update));
         }
     }

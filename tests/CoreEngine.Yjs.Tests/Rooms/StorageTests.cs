@@ -41,6 +41,41 @@ public sealed class StorageTests
             Updates.Merge(Typing(first)).WithoutRewrites(update));
     }
 
+    /// <summary>Each version is a struct of client 1 under a key of the root "m": flags, key and content.</summary>
+    [Theory]
+    [InlineData("28 6b 01 7d 01", "28 6b 01 7d 02", false)]
+    [InlineData("28 6b 01 7d 01", "28 6b 01 7d 41", false)]
+    [InlineData("28 6b 01 7d 01", "28 6c 01 7d 01", false)]
+    [InlineData("28 6b 01 7d 01", "27 6b 01", false)]
+    [InlineData("28 6b 01 78", "28 6b 01 79", false)]
+    [InlineData("28 6b 01 77 0161", "28 6b 01 74 0161", false)]
+    [InlineData("28 6b 01 75 02 78 79", "28 6b 01 75 02 79 78", false)]
+    [InlineData("28 6b 01 76 02 0161 78 0162 79", "28 6b 01 76 02 0161 79 0162 78", false)]
+    [InlineData("28 6b 01 7a 1000000000000000", "28 6b 01 7a 1000000000000001", false)]
+    [InlineData("28 6b 01 76 02 0161 78 0162 79", "28 6b 01 76 02 0162 79 0161 78", true)]
+    [InlineData("28 6b 01 7d c101", "28 6b 01 7c c2820000", true)]
+    [InlineData("28 6b 01 7d 01", "28 6b 01 7b 3ff0000000000000", true)]
+    [InlineData("28 6b 01 7d 01", "28 6b 01 7a 0000000000000001", true)]
+    [InlineData("25 6b 01 31", "25 6b 03 312e30", true)]
+    [InlineData("25 6b 01 31", "25 6b 01 32", false)]
+    [InlineData("25 6b 01 31", "25 6b 0d 31653939393939393939393939", false)]
+    [InlineData("26 6b 0162 01 31", "26 6b 0169 01 31", false)]
+    [InlineData("26 6b 0162 01 31", "26 6b 0162 02 2031", true)]
+    [InlineData("23 6b 01 31", "23 6b 01 32", false)]
+    [InlineData("29 6b 0161 76 00", "29 6b 0162 76 00", false)]
+    [InlineData("29 6b 0161 76 00", "29 6b 0161 76 01 026763 78", true)]
+    public void Another_value_is_a_reuse_and_another_encoding_is_not(string first, string second, bool isSame)
+    {
+        HashSet<long> reused = [];
+        byte[] update = Updates.Merge(Entry(second), Deleting(1, 1, 1)).Encode();
+        byte[]? rest = Updates.Merge(Entry(first), Typing("a", 1, 1)).WithoutRewrites(update, reused);
+
+        Assert.Equal(isSame ? [] : [1L], reused);
+        Assert.Equal(isSame ? Deleting(1, 1, 1) : [0, 0], rest);
+
+        static byte[] Entry(string it) => Updates.Hex($"01 01 01 00 {it[..2]} 01 01 6d 01 {it[3..]} 00");
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(1)]

@@ -27,7 +27,8 @@ public sealed class YjsChange(string room, ReadOnlyMemory<byte> update, string? 
     /// <summary>The room's name.</summary>
     public string Room => room;
 
-    /// <summary>One or more edits that were new, for <c>Y.applyUpdate</c>. The receiver may keep the bytes.</summary>
+    /// <summary>The new edits, or in a repetition the whole room, for <c>Y.applyUpdate</c>. The receiver may keep the
+    /// bytes.</summary>
     public ReadOnlyMemory<byte> Update => update;
 
     /// <summary>The user who sent the update, or null if there is none.</summary>
@@ -52,7 +53,9 @@ public sealed record YjsOptions
     public Func<string, CancellationToken, ValueTask<byte[]?>>? Seed { get; init; }
 
     /// <summary>Runs at the replica that received a new update, once it is on that replica's disk. Its sender
-    /// waits for up to 30 seconds. Calls for different senders run concurrently, and a failure is logged.</summary>
+    /// waits for up to 30 seconds. Calls for different senders run concurrently.</summary>
+    /// <remarks>After a call that failed, or that a crash may have prevented, it runs again with the whole room and no
+    /// user. So it sees each edit at least once.</remarks>
     public Func<YjsChange, ValueTask>? OnChange { get; init; }
 
     /// <summary>Whether a room keeps deleted content, as <c>gc: false</c> does in Yjs. Once it is true for a room, that

@@ -35,6 +35,7 @@ internal sealed class Room
         _clients = [first];
         Store = store;
         Mark = new RoomMark(store);
+        Reports = server.Options.OnChange is null ? null : new(server, name, store);
         Presence = new Presence(Broadcast, server.Options.Timeouts.Renewal);
         Exchange = new PresenceExchange(server.Engine, name, Presence, server.Options.Timeouts.Peer);
         _ = Task.Run(() => RunAsync(() => FollowAsync(previous)));
@@ -52,6 +53,8 @@ internal sealed class Room
     internal RoomStore Store { get; }
 
     internal RoomMark Mark { get; }
+
+    internal ChangeReports? Reports { get; }
 
     internal Presence Presence { get; }
 
@@ -111,19 +114,12 @@ internal sealed class Room
 
     /// <summary>Stores a valid update, and notifies the application if it was new.</summary>
     /// <param name="reused">Receives the client IDs under which the room keeps other content.</param>
-    internal async Task AddAsync(byte[] update, string? user, bool isAcknowledged, HashSet<long> reused)
+    internal Task AddAsync(byte[] update, string? user, bool isAcknowledged, HashSet<long> reused)
     {
-        Task notified = Task.CompletedTask;
-        try
-        {
-            Action<byte[]>? notify =
-                Server.Options.OnChange is null ? null : added => notified = NotifyAsync(added, user);
-            await Store.AddAsync(update, Server.Options, notify, isAcknowledged, reused).ConfigureAwait(false);
-        }
-        finally
-        {
-            await notified.ConfigureAwait(false);
-        }
+        return Reports?.AddAsync(update, user, WriteAsync) ?? WriteAsync(null);
+
+        Task WriteAsync(Action<byte[]>? onStored) =>
+            Store.AddAsync(update, Server.Options, onStored, isAcknowledged, reused);
     }
 
     internal Task PurgeAsync() => CompactNextAsync(purges: true);
@@ -136,23 +132,6 @@ internal sealed class Room
             {
                 _ = _closed.CancelAsync();
             }
-        }
-    }
-
-    private async Task NotifyAsync(byte[] update, string? user)
-    {
-        try
-        {
-            if (Server.Options.OnChange is { } onChange && update is not [0, 0])
-            {
-                await onChange(new(Name, update, user)).AsTask()
-                    .WaitAsync(Server.Options.Timeouts.Callback, Ambient.Time).ConfigureAwait(false);
-            }
-        }
-        catch (Exception error)
-        {
-            // The change is stored, so closing the connection would not repeat the call.
-            Server.Telemetry.CallbackFailed(error, Name);
         }
     }
 
@@ -211,6 +190,7 @@ internal sealed class Room
     private async Task MaintainAsync()
     {
         Exchange.Notify(hasChanged: false);
+        Task settling = Task.CompletedTask;
         for (long tick = 1; !_closed.IsCancellationRequested; tick++)
         {
             // The period is random so that replicas seldom compact at the same time.
@@ -223,11 +203,18 @@ internal sealed class Room
                 _ = CompactNextAsync(purges: tick % PurgeTicks == 0);
             }
 
+            if (Reports is not null && settling.IsCompleted && Loaded.IsCompleted && !_closed.IsCancellationRequested)
+            {
+                settling = RunAsync(Reports.SettleAsync);
+            }
+
             if (tick % KeepAliveTicks == 0)
             {
                 Broadcast(Messages.Awareness(Presence.NoStates));
             }
         }
+
+        await (Reports?.CloseAsync() ?? Task.CompletedTask).ConfigureAwait(false);
 
         // A room that memory had no space for must not load now.
         if (Store.StoredBytes > 0)

@@ -141,11 +141,11 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         _ = loaded.TrySetResult();
         await foreach ((string target, string key, bool isMissed) in notices.ConfigureAwait(false))
         {
-            if (isMissed || target != FieldsName)
+            if (isMissed || target is not (FieldsName or ChangeReports.FieldsName))
             {
                 await RefreshAsync().ConfigureAwait(false);
             }
-            else
+            else if (target == FieldsName)
             {
                 Apply(key, Granted(await _fields.ReadAsync(key, default, token).ConfigureAwait(false)));
             }

@@ -6,7 +6,8 @@ using CoreEngine.IO;
 
 namespace CoreEngine.Yjs.Rooms;
 
-/// <summary>Drops the deleted content that a restart or the server's updates left in rooms. Thread-safe.</summary>
+/// <summary>Finishes the work that rooms left when they closed: it drops deleted content, and repeats the calls of
+/// <see cref="YjsOptions.OnChange"/> that are owed. Thread-safe.</summary>
 internal sealed class RoomSweeper(RoomServer server)
 {
     private readonly ConcurrentDictionary<string, bool> _due = [];
@@ -22,7 +23,7 @@ internal sealed class RoomSweeper(RoomServer server)
             isListed = isListed || await TryAddAllAsync(stopping).ConfigureAwait(false);
             foreach (string room in _due.Keys)
             {
-                await PurgeAsync(room, stopping).ConfigureAwait(false);
+                await SweepAsync(room, stopping).ConfigureAwait(false);
             }
 
             await Ambient.Delay(server.Options.Timeouts.Sweep, stopping).ConfigureAwait(false);
@@ -48,7 +49,7 @@ internal sealed class RoomSweeper(RoomServer server)
         }
     }
 
-    private async Task PurgeAsync(string room, CancellationToken stopping)
+    private async Task SweepAsync(string room, CancellationToken stopping)
     {
         try
         {
@@ -58,6 +59,13 @@ internal sealed class RoomSweeper(RoomServer server)
             if (document is not null && await new RoomStore(document).HasOwnDeletionsAsync().ConfigureAwait(false))
             {
                 await server.VisitAsync(room, YjsAccess.ReadOnly, static open => open.PurgeAsync())
+                    .ConfigureAwait(false);
+            }
+
+            if (document is not null && server.Options.OnChange is not null
+                && await ChangeReports.ReadMarksAsync(document).ConfigureAwait(false) is not [])
+            {
+                await server.VisitAsync(room, YjsAccess.ReadOnly, static open => open.Reports!.SettleAsync())
                     .ConfigureAwait(false);
             }
         }

@@ -70,7 +70,8 @@ internal sealed partial class RoomTelemetry : IDisposable
         + "Do not reuse a Yjs client ID for other content.")]
     internal partial void RewriteDropped(string room);
 
-    [LoggerMessage(5206, LogLevel.Error, "OnChange threw or timed out for room '{Room}'. The change is stored.")]
+    [LoggerMessage(5206, LogLevel.Error, "OnChange threw or timed out for room '{Room}'. The change is stored, and the "
+        + "call will be repeated with the whole room.")]
     internal partial void CallbackFailed(Exception error, string room);
 
     [LoggerMessage(EventId = 5200, Message = "Closed a connection to room '{Room}' ({Reason}): {Detail}")]

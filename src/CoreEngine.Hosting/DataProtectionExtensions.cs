@@ -1,11 +1,14 @@
 using System;
 using System.Linq;
+using CoreEngine.Hosting.Configuration;
 using CoreEngine.Hosting.DataProtection;
+using CoreEngine.IO;
 using Microsoft.AspNetCore.DataProtection.Infrastructure;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 
 namespace CoreEngine.Hosting;
@@ -16,9 +19,9 @@ public static partial class CoreEngineExtensions
     private static readonly TimeSpan SnapshotAge = TimeSpan.FromSeconds(1);
 
     /// <summary>Keeps the Data Protection keys in a group, so that every instance accepts the same cookies.</summary>
-    /// <remarks>Keys are stored unencrypted in the log, snapshots and backups, unless the application protects them,
-    /// for example with <c>ProtectKeysWithCertificate</c>. To import keys, inject <see cref="IXmlRepository"/> with
-    /// the name as the service key.</remarks>
+    /// <remarks>Outside the Development environment, the host starts only if the application encrypts the keys, as
+    /// with <c>ProtectKeysWithCertificate</c>, or has chosen <c>NullXmlEncryptor</c>. To import keys, inject
+    /// <see cref="IXmlRepository"/> with the name as the service key.</remarks>
     /// <param name="builder">The hosted engine.</param>
     /// <param name="name">The group's permanent name, equal on all replicas, and the default application name.</param>
     /// <param name="configure">Changes the group's options read from <c>Groups:name</c>, in which
@@ -60,8 +63,21 @@ public static partial class CoreEngineExtensions
         IServiceProvider services, Func<KeyManagementOptions, IKeyRingProvider> create)
     {
         KeyManagementOptions options = services.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
-        return options.XmlRepository is KeyRepository repository
+        if (options.XmlRepository is not KeyRepository repository)
+        {
+            return create(options);
+        }
+
+        return options.XmlEncryptor is not null || HasThrowawayKeys(services)
             ? new LiveKeyRing(repository, services.GetRequiredService<IKeyManager>(), options, create)
-            : create(options);
+            : throw new InvalidOperationException(
+                "AddDataProtectionKeys would store the cookie keys unencrypted, so anyone with a backup, a replica's "
+                + "files or a client's certificate could forge a login. Call "
+                + "AddDataProtection().ProtectKeysWithCertificate(...) with the same certificate on every instance. To "
+                + "accept the risk instead, set KeyManagementOptions.XmlEncryptor to new NullXmlEncryptor().");
     }
+
+    private static bool HasThrowawayKeys(IServiceProvider services) => Ambient.IsSimulated
+        || services.GetService<TestReplica>() is not null
+        || services.GetService<IHostEnvironment>()?.IsDevelopment() == true;
 }

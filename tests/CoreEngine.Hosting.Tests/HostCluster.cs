@@ -7,6 +7,8 @@ using System.Net.Http;
 using System.Threading;
 using System.Threading.Tasks;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.XmlEncryption;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.Configuration;
@@ -122,6 +124,7 @@ internal sealed partial class HostCluster(int size, Action<CoreEngineBuilder> ad
             section[key] = value;
         }
 
+        builder.Services.Configure<KeyManagementOptions>(static it => it.XmlEncryptor = new NullXmlEncryptor());
         Action<string> log = NamesReplicas ? line => Log.Enqueue($"{replica}: {line}") : Log.Enqueue;
         add(builder.Services.AddCoreEngine(builder.Configuration, options => options with { Log = log }));
         IHost host = builder is WebApplicationBuilder web ? Build(web) : ((HostApplicationBuilder)builder).Build();

@@ -12,6 +12,7 @@ using CoreEngine.Yjs;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.XmlEncryption;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
@@ -115,6 +116,7 @@ internal static class WebFarmSample
         builder.Services.AddRouting().AddCoreEngine(builder.Configuration)
             .AddDistributedCache(options: new() { Timeout = TimeSpan.FromMinutes(1) })
             .AddDataProtectionKeys(configure: static group => group with { Snapshots = new() });
+        builder.Services.Configure<KeyManagementOptions>(static it => it.XmlEncryptor = new NullXmlEncryptor());
         WebApplication app = builder.Build();
         app.MapYjs("/{room}").AllowAnonymous();
         await app.StartAsync();

@@ -26,6 +26,9 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
     private const string NeedsOwnFiles = "names the replicas' files, but a client has no ID; set CertificateFile and "
         + "KeyFile to a client's, which 'coreengine certificates --client' issues";
 
+    /// <summary>Without TLS, any user of this machine may be the replica.</summary>
+    internal bool IsTrusted { get; private init; }
+
     /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">Lists the mistakes.</exception>
     internal static ClientSettings Read(SettingsBinder binder, CoreEngineBuilder builder, string hostName)
     {
@@ -58,7 +61,10 @@ internal sealed record ClientSettings(ClusterId Cluster, EndPoint[] Replicas, Tr
             "TransportSecurity:ReloadEvery",
             "must be from 100ms to 1d");
         binder.ThrowIfFailed(section);
-        return new(options.Cluster!.Value, replicas, tls, DurationLimits.Apply(options).ProposalTimeout);
+        return new(options.Cluster!.Value, replicas, tls, DurationLimits.Apply(options).ProposalTimeout)
+        {
+            IsTrusted = options.TrustedNetwork,
+        };
     }
 
     /// <returns>Where a replica listens for clients, or null if it does not.</returns>

@@ -64,8 +64,12 @@ internal sealed class ClientHost : IClientHost, IHostedLifecycleService, IDispos
             _ = _keys is null ? null : Task.Run(_keys.WatchAsync);
         }
 
-        Connection Connect(EndPoint address) =>
-            new(address, network.Connect(address, Cluster, _credentials?.Current), $"{Cluster}", slow, Ambient.Time);
+        Connection Connect(EndPoint address) => new(
+            address,
+            network.Connect(address, Cluster, _credentials?.Current, _settings.IsTrusted),
+            $"{Cluster}",
+            slow,
+            Ambient.Time);
     }
 
     public ClusterId Cluster => _settings.Cluster;

@@ -9,6 +9,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Clients.Wire;
 using CoreEngine.IO;
+using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using Grpc.Core;
@@ -23,6 +24,7 @@ internal sealed class GrpcClientStream : IClientStream
 {
     private readonly EndPoint _address;
     private readonly HostNames _names;
+    private readonly bool _checksUser;
     private readonly PeerCertificateValidator? _validator;
     private readonly GrpcChannel _channel;
     private readonly AsyncDuplexStreamingCall<Calls, Replies> _call;
@@ -30,9 +32,10 @@ internal sealed class GrpcClientStream : IClientStream
     private volatile bool _isResolving;
 
     [SuppressMessage("Reliability", "CA2000", Justification = "the channel owns the handler")]
-    internal GrpcClientStream(EndPoint address, ClusterId cluster, Credentials? credentials, HostNames names)
+    internal GrpcClientStream(
+        EndPoint address, ClusterId cluster, Credentials? credentials, bool isTrusted, HostNames names)
     {
-        (_address, _names) = (address, names);
+        (_address, _names, _checksUser) = (address, names, credentials is null && !isTrusted);
         var handler = new SocketsHttpHandler
         {
             ConnectCallback = (_, token) => ConnectAsync(token),
@@ -109,7 +112,7 @@ internal sealed class GrpcClientStream : IClientStream
         {
             try
             {
-                return _socket = await CountingStream.ConnectAsync(target, token).ConfigureAwait(false);
+                return _socket = await CountingStream.ConnectAsync(target, _checksUser, token).ConfigureAwait(false);
             }
             catch (SocketException error)
             {
@@ -130,6 +133,8 @@ internal sealed class GrpcClientStream : IClientStream
 
     private sealed class CountingStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
     {
+        private const int AcceptPollMsMax = 50;
+
         internal long Reads { get; private set; }
 
         public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken)
@@ -139,13 +144,15 @@ internal sealed class GrpcClientStream : IClientStream
             return count;
         }
 
-        internal static async Task<CountingStream> ConnectAsync(IPEndPoint target, CancellationToken token)
+        internal static async Task<CountingStream> ConnectAsync(
+            IPEndPoint target, bool checksUser, CancellationToken token)
         {
             Socket? socket = new(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
             try
             {
                 socket.NoDelay = true;
                 await socket.ConnectAsync(target, token).ConfigureAwait(false);
+                await (checksUser ? CheckUserAsync(socket, token) : Task.CompletedTask).ConfigureAwait(false);
                 var stream = new CountingStream(socket);
                 socket = null;
                 return stream;
@@ -153,6 +160,31 @@ internal sealed class GrpcClientStream : IClientStream
             finally
             {
                 socket?.Dispose();
+            }
+        }
+
+        /// <summary>Another user can listen on the port of a replica that is down, and would get calls and keys.
+        /// </summary>
+        private static async Task CheckUserAsync(Socket socket, CancellationToken token)
+        {
+            // The other end has no owner until it is accepted. A server sends nothing first, so input means its close.
+            string? cause;
+            for (int ms = 1; ; ms = int.Min(2 * ms, AcceptPollMsMax))
+            {
+                cause = LocalUserRule.Check(socket.LocalEndPoint, socket.RemoteEndPoint);
+                if (cause != LocalUserRule.Closed || socket.Poll(0, SelectMode.SelectRead))
+                {
+                    break;
+                }
+
+                await Ambient.Delay(ms, token).ConfigureAwait(false);
+            }
+
+            if (cause is not null)
+            {
+                throw new IOException(cause == LocalUserRule.Closed ? "the connection was closed at once"
+                    : $"the client left a connection without TLS, because {cause}. Run the client as the replica's "
+                        + "user, or set TransportSecurity, or TrustedNetwork if you trust every user of this machine");
             }
         }
     }

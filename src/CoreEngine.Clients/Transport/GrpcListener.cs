@@ -127,7 +127,7 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
         }
 
         string text = $"refused a connection without TLS, because {cause}. Run the client as the replica's user, or "
-            + "set TransportSecurity, or TrustedNetwork on the replica if you trust every user of this machine";
+            + "set TransportSecurity, or TrustedNetwork if you trust every user of this machine";
         if (cause != LocalUserRule.Closed)
         {
             options.Refused(text);

@@ -12,8 +12,8 @@ internal sealed class GrpcNetwork : IClientNetwork
 {
     private readonly HostNames _names = new(Dns.GetHostAddressesAsync);
 
-    public IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials) =>
-        new GrpcClientStream(address, cluster, credentials, _names);
+    public IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials, bool isTrusted) =>
+        new GrpcClientStream(address, cluster, credentials, isTrusted, _names);
 
     public Task<IAsyncDisposable> ListenAsync(PortOptions options, ICallServer server) => Ambient.IsSimulated
         ? throw new NotSupportedException("A simulated network has no clients. Remove ClientAddress in this test.")

@@ -13,7 +13,8 @@ namespace CoreEngine.Clients.Transport;
 internal interface IClientNetwork
 {
     /// <summary>Returns at once. If the connection cannot be made, the first receive throws.</summary>
-    IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials);
+    /// <param name="isTrusted">Without TLS, any user of this machine may be the replica.</param>
+    IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials, bool isTrusted);
 
     /// <summary>Accepts connections until the result is disposed.</summary>
     Task<IAsyncDisposable> ListenAsync(PortOptions options, ICallServer server);

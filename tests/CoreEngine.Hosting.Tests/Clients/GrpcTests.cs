@@ -110,7 +110,7 @@ public sealed class GrpcTests
 
         async Task<object?> OpenAsync(Credentials? credentials)
         {
-            IClientStream stream = new GrpcNetwork().Connect(site.PortOf(1), Cluster, credentials);
+            IClientStream stream = new GrpcNetwork().Connect(site.PortOf(1), Cluster, credentials, isTrusted: false);
             try
             {
                 return (await stream.ReceiveAsync())?.State;

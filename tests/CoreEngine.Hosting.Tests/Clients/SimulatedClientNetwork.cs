@@ -64,7 +64,7 @@ internal sealed class SimulatedClientNetwork
     {
         private IPEndPoint? _address;
 
-        public IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials) =>
+        public IClientStream Connect(EndPoint address, ClusterId cluster, Credentials? credentials, bool isTrusted) =>
             network.Connect(address);
 
         public Task<IAsyncDisposable> ListenAsync(PortOptions options, ICallServer server)

@@ -17,8 +17,8 @@ internal static class MigrationHashes
             _ = unit.Require(
                 ItemsOf(unit.Type) is not null,
                 property,
-                "must be one list without a spread, as in '=> [First, Second]', so that the engine notices a migration "
-                    + "that has moved. The items may be declared elsewhere.");
+                "must be one list without a spread or a call on it, as in '=> [First, Second]', so that the engine "
+                    + "notices a migration that has moved. The items may be declared elsewhere.");
         }
     }
 
@@ -35,9 +35,21 @@ internal static class MigrationHashes
 
         SyntaxNode[] lists = [.. source?.DescendantNodes(static it => !IsList(it)).Where(IsList) ?? []];
         return lists.Length == 1 && !lists[0].ChildNodes().OfType<SpreadElementSyntax>().Any()
+            && lists[0].Ancestors().TakeWhile(it => it != source).All(KeepsPositions)
             ? lists[0].ChildNodes()
             : null;
     }
+
+    /// <summary>Whether a node passes the list on as it is, or its first items. A local variable may be changed.
+    /// </summary>
+    private static bool KeepsPositions(SyntaxNode node) => node switch
+    {
+        ElementAccessExpressionSyntax part => part.ArgumentList.Arguments.First().Expression
+            is RangeExpressionSyntax { LeftOperand: null },
+        ArrayCreationExpressionSyntax or ImplicitArrayCreationExpressionSyntax or CastExpressionSyntax => true,
+        BaseObjectCreationExpressionSyntax list => list.ArgumentList is not { Arguments.Count: > 0 },
+        _ => node is not (ExpressionSyntax or VariableDeclaratorSyntax),
+    };
 
     private static SyntaxNode? SourceOf(INamedTypeSymbol type, string name) =>
         type.GetMembers(name).FirstOrDefault()?.DeclaringSyntaxReferences.FirstOrDefault()?.GetSyntax();

@@ -75,8 +75,7 @@ internal sealed partial class Books([NotStored] int release)
     protected override int ApplicationVersion => release / RaisingRelease;
 
     protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-        new[] { MigrateEach("Cells", CountMigration) }
-            .SelectMany(it => Enumerable.Repeat(it, ApplicationVersion)).ToArray();
+        new[] { MigrateEach("Cells", CountMigration) }[..ApplicationVersion];
 
     /// <summary>The model: the state that a journal leads to, without the engine.</summary>
     internal static string Replay(Line[] journal)

@@ -223,8 +223,9 @@ internal static partial class Shop
         private readonly Table<int, int> _accounts = [];
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            new[] { MigrateEach(table, static row => (int)row! + 1) }
-                .SelectMany(it => Enumerable.Repeat(it, migrations)).ToArray();
+            new[] { Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up, Up }[..migrations];
+
+        private Func<JsonNode?, JsonNode?> Up => MigrateEach(table, static row => (int)row! + 1);
 
         [Command]
         public void Put(int id) => _accounts[id] = migrations;

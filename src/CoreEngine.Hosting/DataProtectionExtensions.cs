@@ -71,10 +71,10 @@ public static partial class CoreEngineExtensions
         return options.XmlEncryptor is not null || HasThrowawayKeys(services)
             ? new LiveKeyRing(repository, services.GetRequiredService<IKeyManager>(), options, create)
             : throw new InvalidOperationException(
-                "AddDataProtectionKeys would store the cookie keys unencrypted, so anyone with a backup, a replica's "
-                + "files or a client's certificate could forge a login. Call "
-                + "AddDataProtection().ProtectKeysWithCertificate(...) with the same certificate on every instance. To "
-                + "accept the risk instead, set KeyManagementOptions.XmlEncryptor to new NullXmlEncryptor().");
+                "AddDataProtectionKeys would store the cookie keys unencrypted, so anyone with a backup or a "
+                + "replica's files could forge a login. Call AddDataProtection().ProtectKeysWithCertificate(...) with "
+                + "the same certificate on every instance. To accept the risk instead, set "
+                + "KeyManagementOptions.XmlEncryptor to new NullXmlEncryptor().");
     }
 
     private static bool HasThrowawayKeys(IServiceProvider services) => Ambient.IsSimulated

@@ -55,6 +55,7 @@ public static class YjsExtensions
         CancellationToken stopping = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
         _ = stopping.Register(server.Dispose);
         _ = Task.Run(() => server.Sweeper.RunAsync(stopping));
+        _ = Task.Run(() => server.Repeater?.RunAsync(stopping) ?? Task.CompletedTask);
         IApplicationBuilder pipeline = endpoints.CreateApplicationBuilder().UseWebSockets();
         pipeline.Run(new Admission(server, options).ServeAsync);
         IEndpointConventionBuilder builder = endpoints.Map(pattern, pipeline.Build());

@@ -9,7 +9,7 @@ namespace CoreEngine.Yjs.Format;
 /// <summary>Tells another edit under the same clocks from a copy that another library has encoded.</summary>
 internal static class Versions
 {
-    /// <summary>Compares two valid versions of the same clocks. Deleted content is not compared.</summary>
+    /// <summary>Compares two valid versions of the same clocks.</summary>
     internal static bool Differ(Run first, Run second)
     {
         if ((first.Origin, first.RightOrigin, first.HasKey) != (second.Origin, second.RightOrigin, second.HasKey)

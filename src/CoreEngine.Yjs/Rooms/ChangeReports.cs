@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -53,7 +54,13 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
         try
         {
             await LockedAsync(() => MarkAsync(update)).ConfigureAwait(false);
-            await write(added => reported = ReportAsync(() => added, user)).ConfigureAwait(false);
+            await write(added => reported = ReportAsync(added, user)).ConfigureAwait(false);
+        }
+        catch (CloseException failure) when (failure is { IsStored: false, Reason: not CloseReason.TooLarge })
+        {
+            // A write with an unknown outcome may take effect later, and its sender's retry is then nothing new.
+            _isOwed = true;
+            throw;
         }
         finally
         {
@@ -69,6 +76,7 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
         bool repeats = false;
         await LockedAsync(async () =>
         {
+            await AdoptAsync().ConfigureAwait(false);
             repeats = _isOwed && Ambient.TickCount >= _pause.UntilMs;
             if (repeats)
             {
@@ -84,20 +92,16 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
 
             _wasWritten = false;
         }).ConfigureAwait(false);
-        if (repeats)
-        {
-            await ReportAsync(() => store.Read(static content => content.Encode()), null).ConfigureAwait(false);
-            _ = Interlocked.Decrement(ref _pending);
-        }
+        await (repeats ? RepeatAsync() : Task.CompletedTask).ConfigureAwait(false);
     }
 
-    /// <summary>Removes the mark of a room that closes, or leaves the room to the sweeper.</summary>
+    /// <summary>Removes the mark of a room that closes, or leaves the room to a sweeper.</summary>
     internal Task CloseAsync() => LockedAsync(async () =>
     {
         await UnmarkAsync().ConfigureAwait(false);
         if (_marks is not [])
         {
-            server.Sweeper.Add(name);
+            server.Repeater!.Add(name);
         }
     });
 
@@ -108,12 +112,7 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
         await _gate.WaitAsync().ConfigureAwait(false);
         try
         {
-            if (_marks is null)
-            {
-                _marks = await ReadMarksAsync(store.Document).ConfigureAwait(false);
-                _isOwed = _marks is not [];
-            }
-
+            await (_marks is null ? AdoptAsync() : Task.CompletedTask).ConfigureAwait(false);
             await work().ConfigureAwait(false);
         }
         finally
@@ -122,16 +121,28 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
         }
     }
 
+    /// <summary>A mark that this room has not written stands for a call that was interrupted.</summary>
+    private async Task AdoptAsync()
+    {
+        string[] stored = await ReadMarksAsync(store.Document).ConfigureAwait(false);
+        if (stored.Except(_marks ?? []).Any())
+        {
+            _isOwed = true;
+        }
+
+        _marks = stored;
+    }
+
     private async Task MarkAsync(byte[] update)
     {
         _wasWritten = true;
-        if (_marks is [] && !store.Read(content => content.Contains(update)))
+        string key = KeyOf(store.Control.Replica);
+        if (!_marks!.Contains(key) && !store.Read(content => content.Contains(update)))
         {
             // A full replica must still accept deletions, and so their mark.
-            string key = KeyOf(store.Control.Replica);
             var change = new DocumentChange { FreesMemory = true }.Set(store.Document.Fields(FieldsName), key, [1]);
             Require(await store.Document.CommitAsync(change, copies: 1).ConfigureAwait(false));
-            _marks = [key];
+            _marks = [.. _marks!, key];
         }
     }
 
@@ -147,11 +158,31 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
         }
     }
 
-    private async Task ReportAsync(Func<byte[]> encode, string? user)
+    private async Task RepeatAsync()
     {
         try
         {
-            if (encode() is not [0, 0] and var update)
+            // This waits for a write that is still under way.
+            Require(await store.Document.CommitAsync(store.NoChange, copies: 1).ConfigureAwait(false));
+            await server.LoadAsync(store, default).ConfigureAwait(false);
+            await ReportAsync(store.Read(static content => content.Encode()), null).ConfigureAwait(false);
+        }
+        catch (IOException error)
+        {
+            _isOwed = true;
+            server.Telemetry.RoomFailed(error, name);
+        }
+        finally
+        {
+            _ = Interlocked.Decrement(ref _pending);
+        }
+    }
+
+    private async Task ReportAsync(byte[] update, string? user)
+    {
+        try
+        {
+            if (update is not [0, 0])
             {
                 await server.Options.OnChange!(new(name, update, user)).AsTask()
                     .WaitAsync(server.Options.Timeouts.Callback, Ambient.Time).ConfigureAwait(false);

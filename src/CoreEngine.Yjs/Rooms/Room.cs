@@ -205,7 +205,8 @@ internal sealed class Room
 
             if (Reports is not null && settling.IsCompleted && Loaded.IsCompleted && !_closed.IsCancellationRequested)
             {
-                settling = RunAsync(Reports.SettleAsync);
+                // The hook may block its thread.
+                settling = Task.Run(() => RunAsync(Reports.SettleAsync));
             }
 
             if (tick % KeepAliveTicks == 0)

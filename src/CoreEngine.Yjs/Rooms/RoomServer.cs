@@ -28,7 +28,8 @@ internal sealed class RoomServer : IDisposable
     /// <summary>While the loaded rooms are smaller than this, one more loads however full memory is.</summary>
     private const int LoadedBytesMin = 1 << 20;
 
-    /// <summary>A room of this size awaits the server's next update, unless such rooms are at their limit.</summary>
+    /// <summary>A room of this size awaits the server's next update, unless such rooms are at their limit. So does any
+    /// room with OnChange, which would otherwise write and remove its mark for each update.</summary>
     private const int LingeringBytesMin = 64 << 10;
     private const int LingeringBytesMax = 4 << 20;
 
@@ -70,7 +71,8 @@ internal sealed class RoomServer : IDisposable
             engine.Replica,
             () => (int)SumOfRooms(static room => room.Clients.IsEmpty ? 0 : 1),
             () => _connections);
-        Sweeper = new(this);
+        Sweeper = RoomSweeper.ForDeletions(this);
+        Repeater = options.OnChange is null ? null : RoomSweeper.ForChangeReports(this);
         Servers.AddOrUpdate(engine, this);
     }
 
@@ -78,6 +80,9 @@ internal sealed class RoomServer : IDisposable
     internal bool AllowsSlashes { get; init; }
 
     internal RoomSweeper Sweeper { get; }
+
+    /// <summary>It is a second sweeper, so that a hook that hangs does not keep deleted content.</summary>
+    internal RoomSweeper? Repeater { get; }
 
     internal Engine Engine { get; }
 
@@ -160,7 +165,7 @@ internal sealed class RoomServer : IDisposable
         {
             await room.Loaded.ConfigureAwait(false);
             await work(outbox.Closure is null ? room : throw outbox.Closure).ConfigureAwait(false);
-            if (access == YjsAccess.ReadWrite && room.Store.StoredBytes >= LingeringBytesMin
+            if (access == YjsAccess.ReadWrite && (room.Store.StoredBytes >= LingeringBytesMin || Repeater is not null)
                 && SumOfRooms(static it => it.Clients.IsEmpty ? it.Store.StoredBytes : 0) < LingeringBytesMax)
             {
                 room.Linger();

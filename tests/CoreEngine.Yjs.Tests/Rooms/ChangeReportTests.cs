@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Yjs.Rooms;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
 
@@ -20,7 +21,7 @@ public sealed class ChangeReportTests
     [InlineData(false)]
     public async Task A_failed_call_is_repeated_with_the_whole_room(bool staysOpen)
     {
-        Yjs.Rooms.Timeouts timeouts = staysOpen ? Site.Patient : Site.Patient with { Sweep = TimeSpan.FromSeconds(1) };
+        Timeouts timeouts = staysOpen ? Site.Patient : Site.Patient with { Sweep = TimeSpan.FromSeconds(1) };
         await using Site site = await Site.StartAsync(1, Hook(2, static () => throw new IOException()), timeouts);
         _ = staysOpen ? await site.JoinAsync(1) : null;
         await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("a"), "ann");
@@ -35,7 +36,7 @@ public sealed class ChangeReportTests
     public async Task A_call_that_a_stop_interrupts_is_repeated_after_the_start()
     {
         var never = new TaskCompletionSource();
-        Yjs.Rooms.Timeouts timeouts = Site.Patient with { Callback = TimeSpan.FromHours(1) };
+        Timeouts timeouts = Site.Patient with { Callback = TimeSpan.FromHours(1) };
         await using Site site = await Site.StartAsync(1, Hook(1, () => new(never.Task)), timeouts);
         _ = site.Engine(1).ApplyYjsUpdateAsync("room", Typing("plan"), "ann");
         await UntilAsync(() => Volatile.Read(ref _calls) == 1);
@@ -45,6 +46,36 @@ public sealed class ChangeReportTests
 
         await UntilAsync(async () => !_changes.IsEmpty && !await IsMarkedAsync(site));
         Assert.Equal(Typing("plan"), Assert.Single(_changes).Update.ToArray());
+    }
+
+    [Fact]
+    public async Task A_write_that_takes_effect_after_its_failure_is_reported()
+    {
+        await using Site site = await Site.StartAsync(1, Hook(0, static () => default));
+        _ = await site.JoinAsync(1);
+        byte[] update = Typing("late");
+        await RoomServer.Of(site.Engine(1)).VisitAsync("room", YjsAccess.ReadWrite, room =>
+            Assert.ThrowsAsync<CloseException>(() => room.Reports!.AddAsync(update, "ann", async _ =>
+            {
+                await room.Store.AddAsync(update, new());
+                throw new CloseException(CloseReason.Unavailable, "The outcome is unknown.");
+            })));
+
+        await UntilAsync(() => !_changes.IsEmpty);
+        Assert.Equal(update, Assert.Single(_changes).Update.ToArray());
+    }
+
+    [Fact]
+    public async Task An_open_room_takes_over_the_mark_of_a_replica_that_has_left()
+    {
+        await using Site site = await Site.StartAsync(1, Hook(0, static () => default));
+        _ = await site.JoinAsync(1);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("a"), "ann");
+        Document document = await site.Engine(1).Documents.OpenAsync("yjs/room");
+        _ = (await document.Fields("unreported").SetAsync("7", "1")).EnsureSuccess();
+
+        await UntilAsync(async () => _changes.Count == 2 && !await IsMarkedAsync(site));
+        Assert.Equal(["ann", null], _changes.Select(static it => it.User));
     }
 
     [Fact]

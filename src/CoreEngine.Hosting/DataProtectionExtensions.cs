@@ -68,7 +68,8 @@ public static partial class CoreEngineExtensions
             return create(options);
         }
 
-        return options.XmlEncryptor is not null || HasThrowawayKeys(services)
+        repository.LacksEncryptor = options.XmlEncryptor is null;
+        return !repository.LacksEncryptor || HasThrowawayKeys(services)
             ? new LiveKeyRing(repository, services.GetRequiredService<IKeyManager>(), options, create)
             : throw new InvalidOperationException(
                 "AddDataProtectionKeys would store the cookie keys unencrypted, so anyone with a backup or a "

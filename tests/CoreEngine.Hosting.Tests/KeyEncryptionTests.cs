@@ -1,5 +1,7 @@
 using System;
 using System.Linq;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Tests.Clients;
 using Microsoft.AspNetCore.DataProtection;
@@ -28,16 +30,36 @@ public sealed class KeyEncryptionTests
     [Fact]
     public async Task Development_needs_no_encryptor()
     {
-        await using var cluster = new HostCluster(1, static engine =>
-        {
-            AddKeys(engine);
-            var environment = (IHostEnvironment)engine.Services
-                .Single(static it => it.ServiceType == typeof(IHostEnvironment)).ImplementationInstance!;
-            environment.EnvironmentName = Environments.Development;
-        });
+        await using var cluster = new HostCluster(1, AddKeysInDevelopment);
         await cluster.StartAllAsync();
         IDataProtector protector = cluster[1].GetDataProtector("login");
         Assert.Equal("ada", protector.Unprotect(protector.Protect("ada")));
+    }
+
+    [Fact]
+    public async Task An_instance_in_development_adds_no_plain_key_to_an_encrypted_ring()
+    {
+        using X509Certificate2 certificate = KeyRingTests.Certificate();
+        Action<CoreEngineBuilder> add = engine =>
+            engine.AddDataProtectionKeys().Services.AddDataProtection().ProtectKeysWithCertificate(certificate);
+        await using var cluster = new HostCluster(1, engine => add(engine));
+        await cluster.StartAllAsync();
+        _ = cluster[1].GetDataProtector("login").Protect("ada");
+        await cluster.StopAsync(1);
+
+        add = AddKeysInDevelopment;
+        await cluster.StartAllAsync();
+        var error = Assert.Throws<CryptographicException>(() => cluster[1].GetDataProtector("login").Protect("ada"));
+        Assert.Contains("are encrypted", error.InnerException!.Message, StringComparison.Ordinal);
+        Assert.Single(cluster[1].GetRequiredService<IKeyManager>().GetAllKeys());
+    }
+
+    private static void AddKeysInDevelopment(CoreEngineBuilder engine)
+    {
+        AddKeys(engine);
+        var environment = (IHostEnvironment)engine.Services
+            .Single(static it => it.ServiceType == typeof(IHostEnvironment)).ImplementationInstance!;
+        environment.EnvironmentName = Environments.Development;
     }
 
     private static void AddKeys(CoreEngineBuilder engine) =>

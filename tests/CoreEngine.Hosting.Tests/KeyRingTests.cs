@@ -343,7 +343,7 @@ public class KeyRingTests
     private static string Unprotect(IServiceProvider instance, string cookie) =>
         instance.GetDataProtector("login").Unprotect(cookie);
 
-    private static X509Certificate2 Certificate()
+    internal static X509Certificate2 Certificate()
     {
         using var key = RSA.Create(2048);
         return new CertificateRequest("CN=keys", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)

@@ -33,6 +33,9 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
     /// <summary>Replaces the default, the content root, which can differ between instances.</summary>
     public string Discriminator => store.Name;
 
+    /// <summary>The application has no encryptor, as the Development environment allows.</summary>
+    internal bool LacksEncryptor { get; set; }
+
     internal ImmutableList<string> Elements => store.Elements;
 
     internal bool HasKeys => store.HasLoaded && !Elements.IsEmpty;
@@ -55,6 +58,7 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
         if (element.Name == "key")
         {
             RequireNotRevoked(element);
+            RequireEqualProtection();
             KeyOfferedAt = Ambient.TickCount;
             if (store.OutageCause is { } cause)
             {
@@ -131,6 +135,19 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
         {
             throw new InvalidOperationException(
                 $"RevokeAllKeys has revoked all keys created before {revokedUntil:O}. Retry after that time.");
+        }
+    }
+
+    /// <summary>An instance that cannot read the ring's keys would add a plain one, which all others would use.
+    /// </summary>
+    private void RequireEqualProtection()
+    {
+        if (LacksEncryptor && Elements.SelectMany(static xml => XElement.Parse(xml).Descendants())
+            .Any(static it => it.Name.LocalName == "encryptedSecret" && it.Element("unencryptedKey") is null))
+        {
+            throw new InvalidOperationException(
+                $"The keys of group '{store.Name}' are encrypted, so this instance may not add an unencrypted one. "
+                + "Give it the certificate that the other instances pass to ProtectKeysWithCertificate.");
         }
     }
 

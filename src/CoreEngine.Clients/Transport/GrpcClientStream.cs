@@ -114,9 +114,9 @@ internal sealed class GrpcClientStream : IClientStream
             {
                 return _socket = await CountingStream.ConnectAsync(target, _checksUser, token).ConfigureAwait(false);
             }
-            catch (SocketException error)
+            catch (Exception error) when (error is SocketException or IOException)
             {
-                failure = error;
+                failure = failure as IOException ?? error;
             }
         }
 

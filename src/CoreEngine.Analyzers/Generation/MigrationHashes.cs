@@ -40,15 +40,15 @@ internal static class MigrationHashes
             : null;
     }
 
-    /// <summary>Whether a node passes the list on as it is, or its first items. A local variable may be changed.
-    /// </summary>
+    /// <summary>Whether a node passes the list on as it is, or its first items.</summary>
     private static bool KeepsPositions(SyntaxNode node) => node switch
     {
         ElementAccessExpressionSyntax part => part.ArgumentList.Arguments.First().Expression
             is RangeExpressionSyntax { LeftOperand: null },
         ArrayCreationExpressionSyntax or ImplicitArrayCreationExpressionSyntax or CastExpressionSyntax => true,
         BaseObjectCreationExpressionSyntax list => list.ArgumentList is not { Arguments.Count: > 0 },
-        _ => node is not (ExpressionSyntax or VariableDeclaratorSyntax),
+        BlockSyntax block => block.Statements.Count == 1,
+        _ => node is ReturnStatementSyntax or not (ExpressionSyntax or StatementSyntax),
     };
 
     private static SyntaxNode? SourceOf(INamedTypeSymbol type, string name) =>

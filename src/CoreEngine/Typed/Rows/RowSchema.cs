@@ -34,7 +34,7 @@ internal sealed class RowSchema
         new(RowMigrations.FieldCount, Fields.Shape),
         [.. Tables.ConvertAll(it => it.Describe(RowMigrations.CountOf(it.Name)))])
     {
-        MigrationHashes = MigrationHashes.Length == Migrations.Count ? MigrationHashes : [],
+        MigrationHashes = MigrationHashes.Length >= Migrations.Count ? MigrationHashes[..Migrations.Count] : [],
     };
 
     /// <summary>Holds the rows until the instance joins a group: those of its constructor, and of a unit test.

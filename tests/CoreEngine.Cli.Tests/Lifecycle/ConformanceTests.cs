@@ -96,7 +96,19 @@ public sealed class TableConformance() : ConformanceTests(Parts.Tables);
 public sealed class RangeConformance() : ConformanceTests(Parts.Store);
 
 [RealTime]
-public sealed class ServerConformance() : ConformanceTests(null);
+public sealed class ServerConformance() : ConformanceTests(null)
+{
+    /// <summary>With the default, a majority has every acknowledged change before the retirement begins.</summary>
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_retirement_hands_over_the_changes_with_one_copy()
+    {
+        await using var site = new Site(new ServerDeployment { Settings = "\"documentCopies\": 1," });
+        var staff = new Operator(site, new(1));
+        await staff.FormAsync();
+        await staff.RunAsync(Act.Retire);
+    }
+}
 
 /// <summary>The cases that need more than an operator's commands, or that apply to one kind only.</summary>
 public sealed class SpecialConformance

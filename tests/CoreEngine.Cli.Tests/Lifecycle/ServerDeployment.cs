@@ -36,6 +36,9 @@ internal sealed class ServerDeployment : IDeployment
 
     internal Dictionary<int, ServerProcess> Servers { get; }
 
+    /// <summary>Further members of each configuration file, with a comma after each.</summary>
+    internal string Settings { get; init; } = "";
+
     public ValueTask DisposeAsync()
     {
         Array.ForEach([.. Servers.Values], static server => server.Dispose());
@@ -52,7 +55,7 @@ internal sealed class ServerDeployment : IDeployment
             {
               "cluster": "shop", "replica": {{machine.Id}}, "replicas": {{machine.Replicas}},
               "address": "{{machine.Address}}", "listen": "{{machine.Listen}}", "client": "{{server.Client}}",
-              "directory": "replica-{id}", "segmentBytes": 4194304,
+              "directory": "replica-{id}", "segmentBytes": 4194304, {{Settings}}
               {{(server.Tool is null ? "\"backupDirectory\": \".\"," : "")}}
               {{(machine.Zone is null ? "" : $"\"zone\": \"{machine.Zone}\"")}}
             }

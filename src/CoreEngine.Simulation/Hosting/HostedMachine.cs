@@ -23,7 +23,10 @@ internal abstract class HostedMachine
         {
             IComparableState? view = (Machine as IReleasedMachine)?.CaptureComparable();
             using var owned = view as System.IDisposable;
-            return Machine.StateDigest ^ (view?.Hash(default) is { IsConclusive: true } summary ? summary.Hash : 0);
+
+            // Different bytes stop no real replica, because its state may be equal. They still make it Degraded.
+            StateSummary summary = view?.Hash(default) ?? default;
+            return Machine.StateDigest ^ (summary.IsConclusive || summary.IsOfBytes ? summary.Hash : 0);
         }
     }
 

@@ -15,4 +15,6 @@ internal interface IComparableState : ISnapshot
 /// <param name="Format">Only hashes of the same format are compared. It depends on the number of state migrations,
 /// the initial values and the kind of serializer.</param>
 /// <param name="IsConclusive">False if equal states may hash differently, as with the application's serializer.</param>
-internal readonly record struct StateSummary(ulong Hash, long Bytes, int Format = 0, bool IsConclusive = true);
+/// <param name="IsOfBytes">It is the hash of what the application's serializer wrote.</param>
+internal readonly record struct StateSummary(
+    ulong Hash, long Bytes, int Format = 0, bool IsConclusive = true, bool IsOfBytes = false);

@@ -181,7 +181,8 @@ internal sealed class StateSnapshots<TState>(ISerializer<TState> states)
         {
             if (owner.Json is not { } json)
             {
-                return new(JsonTree.Hash(state.Span), state.Length, migrations ^ HashOfBytes, IsConclusive: false);
+                int format = migrations ^ HashOfBytes;
+                return new(JsonTree.Hash(state.Span), state.Length, format, IsConclusive: false, IsOfBytes: true);
             }
 
             // What an outer format writes without the JSON, such as an outbox's backlog, is hashed as bytes.

@@ -1,6 +1,9 @@
 using System;
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.Globalization;
+using System.Text;
 using System.Threading;
 using Xunit;
 
@@ -55,14 +58,17 @@ public sealed partial class MachineSimulationTests
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void ATypedState_IsCompared_AlsoIfTheRepliesAreEqual(bool isSalted)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public void ATypedState_IsCompared_AlsoIfTheRepliesAreEqual(bool isSalted, bool hasOwnSerializer)
     {
         int instances = 0;
-        SimulationReport report = new MachineSimulation<Sum>
+        int Salt() => isSalted ? Interlocked.Increment(ref instances) : 0;
+        SimulationReport report = new MachineSimulation<IStateMachine>
         {
-            Machine = () => new(isSalted ? Interlocked.Increment(ref instances) : 0),
+            Machine = () => hasOwnSerializer ? new OwnSum(Salt()) : new Sum(Salt()),
             Command = static _ => "1"u8.ToArray(),
             Seeds = 2,
             Faults = TimeSpan.FromSeconds(3),
@@ -129,6 +135,22 @@ public sealed partial class MachineSimulationTests
 
         [Command, StoredAs("")]
         public void Add([StoredAs("")] int amount) => State += amount + salt;
+    }
+
+    private sealed class OwnSum(int salt) : StateMachine<int, int, int>(0, new Digits(), new Digits(), new Digits())
+    {
+        protected override int Apply(int command, CommandContext context)
+        {
+            State += command + salt;
+            return 0;
+        }
+    }
+
+    private sealed class Digits : ISerializer<int>
+    {
+        public void Serialize(int value, IBufferWriter<byte> writer) => Encoding.UTF8.GetBytes($"{value}", writer);
+
+        public int Deserialize(ReadOnlySpan<byte> bytes) => int.Parse(bytes, CultureInfo.InvariantCulture);
     }
 
     private sealed class Ledger : IStateMachine

@@ -94,7 +94,7 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             QueryResult<Books> read = call.Result;
             ReadResult point = read.Point;
             history.Check(
-                point.IsGranted || MayFail(point.Refusal.Code), $"needless refusal: a read at {name}: {point.Refusal}");
+                point.IsGranted || !plan.IsFaultless, $"needless refusal: a read at {name}: {point.Refusal}");
             history.Count(point.IsGranted ? "read" : $"{point.Refusal.Code}");
             if (point.IsGranted)
             {
@@ -106,9 +106,6 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             return true;
         });
     }
-
-    private bool MayFail(RefusalCode code) =>
-        !plan.IsFaultless || (history.DeploymentFilledADisk && code is RefusalCode.LogFull);
 
     private void ProposeNew(Node node)
     {
@@ -156,7 +153,7 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             RefusalCode.NotDeployed => order.Features > 1,
             RefusalCode.ReplicaPaused => !plan.IsCompatible,
             RefusalCode.RepeatDiffers or RefusalCode.NotSerializable or RefusalCode.InvalidCommand => false,
-            _ => answer.Receipt.Outcome == Outcome.Committed || MayFail(code),
+            _ => answer.Receipt.Outcome == Outcome.Committed || !plan.IsFaultless,
         };
         history.Check(isExpected, $"needless refusal: {order} at {node}: {answer.Status}, {answer.Error}");
     }

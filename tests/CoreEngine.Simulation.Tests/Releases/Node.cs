@@ -96,9 +96,6 @@ internal sealed class Node(uint id, IPlatform platform, ReleaseHistory history, 
 
         HasStrayed = HasStrayed || (plan.HasDrift && Bank.Inspect().Stray != 0);
         history.Check(plan.MayDiverge || !ReportsDivergence, $"false alarm: {this} reports a divergence");
-        history.DeploymentFilledADisk |= _loop!.Shard.IsLogFull
-            && Runtime.Context.Problems.TryGetValue(LogEvent.SnapshotFailed, out string? problem)
-            && problem.Contains("finish the deployment", StringComparison.Ordinal);
         ObservePause();
         if (_verdictAt != 0 && Runtime.Frontiers.Applied > _verdictAt)
         {

@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
@@ -135,6 +136,9 @@ internal sealed class HotStuffPlatform : IPlatform
     internal HotStuffPlatform(Prng random, bool hasFaults, SimulationMemory memory)
     {
         ByzantineOptions options = ByzantineOptions.Draw(random) with { Members = 4, Spares = 0, Faulty = [] };
+
+        // A volume that fills up is a fault too.
+        options = hasFaults ? options : options with { SmallVolumes = [] };
         (_world, _hasFaults) = (new ByzantineWorld(options, memory), hasFaults);
         _faults = new EnvironmentFaults(_world, new Prng(random.Next()));
     }
@@ -189,13 +193,14 @@ internal sealed class HotStuffPlatform : IPlatform
         });
     }
 
-    /// <summary>A corrupt member and a diverged one are more faults than four members tolerate. The rebuild then needs
-    /// the corrupt one's signature, and so the operator must give it space.</summary>
+    /// <summary>A corrupt member and a diverged or full one are more faults than four members tolerate. A snapshot then
+    /// needs their signatures, and so the operator must give them space.</summary>
     public void Heal()
     {
+        bool isAnyHarmed = _world.Replicas.Any(static it => it.Disk.Faults.IsHarmed);
         foreach (ByzantineReplica replica in _world.Replicas)
         {
-            replica.Disk.CapacityBytes = replica.Disk.Faults.IsHarmed ? null : replica.Disk.CapacityBytes;
+            replica.Disk.CapacityBytes = isAnyHarmed ? null : replica.Disk.CapacityBytes;
         }
 
         _faults.Heal();

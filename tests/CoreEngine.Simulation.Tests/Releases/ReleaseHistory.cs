@@ -66,9 +66,6 @@ internal sealed class ReleaseHistory(ReleasePlan plan)
     /// <summary>How often each notable event occurred.</summary>
     internal SortedDictionary<string, long> Counts { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>A small volume has filled up while mixed releases could not agree on a HotStuff snapshot.</summary>
-    internal bool DeploymentFilledADisk { get; set; }
-
     internal void Count(string name) => Counts[name] = Counts.GetValueOrDefault(name) + 1;
 
     /// <summary>Keeps the first violation. It is thrown later, because the engine may be on the stack now.</summary>

@@ -132,6 +132,7 @@ internal sealed class HotStuffPlatform : IPlatform
     private readonly ByzantineWorld _world;
     private readonly EnvironmentFaults _faults;
     private readonly bool _hasFaults;
+    private bool _isHealed;
 
     internal HotStuffPlatform(Prng random, bool hasFaults, SimulationMemory memory)
     {
@@ -168,7 +169,19 @@ internal sealed class HotStuffPlatform : IPlatform
         }
     }
 
-    public void RunFor(long durationNs) => _world.RunFor(durationNs);
+    /// <summary>A replica that cannot even record a trim gets the 2 MiB that the manual asks for.</summary>
+    public void RunFor(long durationNs)
+    {
+        _world.RunFor(durationNs);
+        foreach (ByzantineReplica replica in _world.Replicas)
+        {
+            if (_isHealed && replica is { IsRunning: true, Disk.CapacityBytes: not null }
+                && replica.Loop.Shard.Log.IsExhausted)
+            {
+                replica.Disk.CapacityBytes = _world.Options.VolumeBytes + (2 << 20);
+            }
+        }
+    }
 
     public bool IsRunning(uint replica) => _world[replica].IsRunning;
 
@@ -204,6 +217,7 @@ internal sealed class HotStuffPlatform : IPlatform
         }
 
         _faults.Heal();
+        _isHealed = true;
     }
 
     public void Dispose() => _world.Dispose();

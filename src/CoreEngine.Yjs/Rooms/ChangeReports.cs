@@ -162,7 +162,7 @@ internal sealed class ChangeReports(RoomServer server, string name, RoomStore st
     {
         try
         {
-            // This waits for a write that is still under way.
+            // This waits for a write that is still in flight.
             Require(await store.Document.CommitAsync(store.NoChange, copies: 1).ConfigureAwait(false));
             await server.LoadAsync(store, default).ConfigureAwait(false);
             await ReportAsync(store.Read(static content => content.Encode()), null).ConfigureAwait(false);

@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.DataProtection.Infrastructure;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.AspNetCore.DataProtection.XmlEncryption;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
@@ -40,7 +41,8 @@ public static partial class CoreEngineExtensions
         configure ??= static group => group;
         builder.AddGroup<KeyRingMachine>(name, group => configure(Tune(group)), ServiceKind.Keys);
         services.AddSingleton(all => new KeyRepository(
-                all.Client()?.Keys(name) ?? new GroupKeyStore(all.GetRequiredService<IGroup<KeyRingMachine>>())))
+                all.Client()?.Keys(name) ?? new GroupKeyStore(all.GetRequiredService<IGroup<KeyRingMachine>>()),
+                () => EncryptorOf(all)))
             .AddSingleton<IApplicationDiscriminator>(static provider => provider.GetRequiredService<KeyRepository>())
             .AddKeyedSingleton<IXmlRepository>(name, static (it, _) => it.GetRequiredService<KeyRepository>())
             .AddSingleton(provider => CreateKeyRing(provider, options =>
@@ -68,15 +70,18 @@ public static partial class CoreEngineExtensions
             return create(options);
         }
 
-        repository.LacksEncryptor = options.XmlEncryptor is null;
-        return !repository.LacksEncryptor || HasThrowawayKeys(services)
-            ? new LiveKeyRing(repository, services.GetRequiredService<IKeyManager>(), options, create)
-            : throw new InvalidOperationException(
-                "AddDataProtectionKeys would store the cookie keys unencrypted, so anyone with a backup or a "
-                + "replica's files could forge a login. Call AddDataProtection().ProtectKeysWithCertificate(...) with "
-                + "the same certificate on every instance. To accept the risk instead, set "
-                + "KeyManagementOptions.XmlEncryptor to new NullXmlEncryptor().");
+        repository.LacksEncryptor = EncryptorOf(services) is null;
+        return new LiveKeyRing(repository, services.GetRequiredService<IKeyManager>(), options, create);
     }
+
+    /// <returns>Null only if the keys need no encryption.</returns>
+    private static IXmlEncryptor? EncryptorOf(IServiceProvider services) =>
+        services.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlEncryptor
+        ?? (HasThrowawayKeys(services) ? null : throw new InvalidOperationException(
+            "AddDataProtectionKeys would store the cookie keys unencrypted, so anyone with a backup or a replica's "
+            + "files could forge a login. Call AddDataProtection().ProtectKeysWithCertificate(...) with the same "
+            + "certificate on every instance. To accept the risk instead, set KeyManagementOptions.XmlEncryptor to "
+            + "new NullXmlEncryptor()."));
 
     private static bool HasThrowawayKeys(IServiceProvider services) => Ambient.IsSimulated
         || services.GetService<TestReplica>() is not null

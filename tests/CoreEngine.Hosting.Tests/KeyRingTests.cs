@@ -11,6 +11,7 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.AspNetCore.DataProtection.XmlEncryption;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -213,6 +214,40 @@ public class KeyRingTests
         await cluster.StopAsync(2);
         await cluster.StartAllAsync();
         AllRead(cluster, cookie, Protect(cluster[2]));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_imported_key_is_encrypted_and_stored_once(bool isWrapped)
+    {
+        using var old = new ScratchDirectory();
+        using X509Certificate2 certificate = Certificate();
+        var services = new ServiceCollection();
+        services.AddDataProtection().SetApplicationName("keys").PersistKeysToFileSystem(new(old.Path))
+            .AddKeyManagementOptions(it => it.XmlEncryptor = isWrapped ? new NullXmlEncryptor() : null);
+        await using ServiceProvider former = services.BuildServiceProvider();
+        string cookie = Protect(former);
+        XElement key = XElement.Load(Assert.Single(Directory.GetFiles(old.Path)));
+        string secret = key.Descendants().Single(static it => it.Name.LocalName == "value").Value;
+        await using var cluster = new HostCluster(1, engine =>
+            engine.AddDataProtectionKeys().Services.AddDataProtection().ProtectKeysWithCertificate(certificate));
+        await cluster.StartAllAsync();
+
+        var ring = (KeyRepository)cluster[1].GetRequiredKeyedService<IXmlRepository>("keys");
+        ring.StoreElement(key, "first");
+        ring.StoreElement(key, "again");
+
+        Assert.DoesNotContain(ring.Elements, it => it.Contains(secret, StringComparison.Ordinal));
+        Assert.Single(ring.Elements, it => it.Contains((string)key.Attribute("id")!, StringComparison.Ordinal));
+        Assert.Equal(Unprotect(former, cookie), Unprotect(cluster[1], cookie));
+
+        // As if another instance had imported it at the same time.
+        var encryptor = new CertificateXmlEncryptor(certificate, cluster[1].GetRequiredService<ILoggerFactory>());
+        ring.StoreElement(ImportedKeys.Encrypt(key, encryptor), "raced");
+        Assert.Equal(Unprotect(former, cookie), Unprotect(cluster[1], cookie));
+        Assert.True(((XmlKeyManager)Keys(cluster[1])).DeleteKeys(static _ => true));
+        Assert.Empty(ring.Elements);
     }
 
     [Theory]

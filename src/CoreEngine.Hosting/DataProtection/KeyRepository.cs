@@ -9,11 +9,15 @@ using System.Xml.Linq;
 using CoreEngine.IO;
 using Microsoft.AspNetCore.DataProtection.Infrastructure;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.AspNetCore.DataProtection.XmlEncryption;
 
 namespace CoreEngine.Hosting.DataProtection;
 
 /// <summary>The framework's repository on an <see cref="IKeyStore"/>.</summary>
-internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, IApplicationDiscriminator
+/// <param name="store">The group.</param>
+/// <param name="encryptor">Returns the application's, or null if it needs none. Otherwise it throws.</param>
+internal sealed class KeyRepository(IKeyStore store, Func<IXmlEncryptor?>? encryptor = null)
+    : IDeletableXmlRepository, IApplicationDiscriminator
 {
     internal const int MaxElementBytes = 32 * 1024;
 
@@ -43,10 +47,22 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
     /// <summary>The <see cref="Ambient.TickCount"/> at which this instance last tried to store a key.</summary>
     internal long? KeyOfferedAt { get; private set; }
 
-    public IReadOnlyCollection<XElement> GetAllElements() => [.. CatchUp().Select(XElement.Parse)];
+    public IReadOnlyCollection<XElement> GetAllElements() =>
+        [.. ImportedKeys.WithoutRepeats(CatchUp().Select(XElement.Parse))];
 
     public void StoreElement(XElement element, string friendlyName)
     {
+        if (ImportedKeys.PlainSecretsOf(element).Any() && encryptor?.Invoke() is { } own and not NullXmlEncryptor)
+        {
+            if (ImportedKeys.IdOf(element) is { } id && TryCatchUp() is null
+                && Elements.Any(it => ImportedKeys.IdOf(XElement.Parse(it)) == id))
+            {
+                return;
+            }
+
+            element = ImportedKeys.Encrypt(element, own);
+        }
+
         string xml = element.ToString(SaveOptions.DisableFormatting);
         if (Encoding.UTF8.GetByteCount(xml) > MaxElementBytes)
         {
@@ -71,11 +87,12 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
 
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
-        Candidate[] candidates = [.. CatchUp().Select(static xml => new Candidate(xml))];
+        Candidate[] candidates = [.. CatchUp().GroupBy(static xml => ImportedKeys.IdOf(XElement.Parse(xml)) ?? xml)
+            .Select(static copies => new Candidate([.. copies]))];
         chooseElements(candidates);
         foreach (Candidate chosen in candidates.Where(it => it.DeletionOrder.HasValue).OrderBy(it => it.DeletionOrder))
         {
-            store.Commit(new(chosen.Xml, IsRemoval: true));
+            Array.ForEach(chosen.Copies, xml => store.Commit(new(xml, IsRemoval: true)));
         }
 
         return true;
@@ -151,9 +168,9 @@ internal sealed class KeyRepository(IKeyStore store) : IDeletableXmlRepository, 
         }
     }
 
-    private sealed record Candidate(string Xml) : IDeletableElement
+    private sealed record Candidate(string[] Copies) : IDeletableElement
     {
-        public XElement Element { get; } = XElement.Parse(Xml);
+        public XElement Element { get; } = XElement.Parse(Copies[0]);
 
         public int? DeletionOrder { get; set; }
     }

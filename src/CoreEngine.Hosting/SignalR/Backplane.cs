@@ -39,7 +39,15 @@ internal sealed class Backplane : IHostedLifecycleService
     {
         (_engine, Monitor) = (engine, monitor);
         _ = engine.Calls.Register(Call, (caller, batch, _) => new(Receive(caller, batch.Span)));
+        _ = engine.Calls.Register(LossNotice.Call, (_, notice, _) =>
+        {
+            Lost?.Invoke(LossNotice.Read(notice.Span));
+            return default;
+        });
     }
+
+    /// <summary>A peer has dropped messages for this instance, the last of which it sent at this time.</summary>
+    internal event Action<long>? Lost;
 
     internal ServiceMonitor Monitor { get; }
 
@@ -80,7 +88,11 @@ internal sealed class Backplane : IHostedLifecycleService
             .WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     internal PeerOutbox OutboxOf(uint peer) => _outboxes.GetOrAdd(peer, id => new PeerOutbox(
-        id, _engine.Host.Loop.Shard.BootId, batch => _engine.Calls.CallAsync(id, Call, batch, Timeout), Monitor));
+        id, _engine.Host.Loop.Shard.BootId, batch => _engine.Calls.CallAsync(id, Call, batch, Timeout), Monitor)
+    {
+        OnLoss = new LossNotice(
+            notice => _engine.Calls.CallAsync(id, LossNotice.Call, notice, Timeout), () => MayReturn(id)).Add,
+    });
 
     /// <summary>Queues a message for every peer before it returns.</summary>
     /// <returns>Completes once the reachable ones have accepted it.</returns>
@@ -138,6 +150,9 @@ internal sealed class Backplane : IHostedLifecycleService
         var contacts = _engine.Host.Roster.Rows is [] ? _engine.Host.Loop.PeerMonitor!.Contacts : [];
         return members.Concat(contacts.Where(static it => it.IsReachable).Select(static it => it.Replica));
     }
+
+    private bool MayReturn(uint peer) =>
+        !_engine.Host.Housekeeping.IsStopped && (_engine.Host.Roster.Rows is [] || Instances().Contains(peer));
 
     private byte[] Receive(uint caller, ReadOnlySpan<byte> batch)
     {

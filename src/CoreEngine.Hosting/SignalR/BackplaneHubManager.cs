@@ -40,6 +40,7 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
         _clients = new(backplane.Monitor);
         _results = new(_hub, backplane, _clients, _protocols);
         backplane.Hubs[_hub] = Receive;
+        backplane.Lost += _clients.CloseOlder;
     }
 
     public override async Task OnConnectedAsync(HubConnectionContext connection)

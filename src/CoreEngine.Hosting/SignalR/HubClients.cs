@@ -23,6 +23,9 @@ internal sealed class HubClients(ServiceMonitor monitor)
     private static readonly CloseMessage TooSlow =
         new("The server dropped messages, because this connection was too slow for them.", allowReconnect: true);
 
+    private static readonly CloseMessage CutOff =
+        new("Messages may have been lost, because this server was cut off from another.", allowReconnect: true);
+
     private readonly Dictionary<(HubAction Kind, string Name), Receivers> _sets = [];
     private readonly Backlog _backlog = new();
 
@@ -157,6 +160,26 @@ internal sealed class HubClients(ServiceMonitor monitor)
         }
     }
 
+    /// <summary>Tells the clients that were connected when a lost message was sent to reconnect, and so to reload.
+    /// </summary>
+    internal void CloseOlder(long sentAtMs)
+    {
+        Client[] older;
+        lock (Gate)
+        {
+            Receivers? all = _sets.GetValueOrDefault((HubAction.SendToAll, ""));
+            older = [.. all?.Clients.Where(it => it.SinceMs <= sentAtMs) ?? []];
+            Array.ForEach(older, client => _ = CloseAsync(client.Connection, CutOff, Forget(client)));
+        }
+
+        if (older is not [])
+        {
+            monitor.Warn(
+                "closes a hub's clients, because another instance has dropped messages for them. They may reconnect",
+                affectsHealth: false);
+        }
+    }
+
     /// <summary>The framework logs a failed write, and closes its connection.</summary>
     private static Task Write(Client client, SerializedHubMessage message) =>
         client.Connection.WriteAsync(message).AsTask();
@@ -165,9 +188,9 @@ internal sealed class HubClients(ServiceMonitor monitor)
 
     /// <summary>Abort would forbid the client to reconnect, so it is only for a transport that has no other way.
     /// </summary>
-    private static async Task CloseAsync(HubConnectionContext connection, List<Task> turns)
+    private static async Task CloseAsync(HubConnectionContext connection, CloseMessage reason, List<Task> turns)
     {
-        await connection.WriteAsync(TooSlow).AsTask().WaitAsync(CloseWait, Ambient.Time).ConfigureAwait(OnPool);
+        await connection.WriteAsync(reason).AsTask().WaitAsync(CloseWait, Ambient.Time).ConfigureAwait(OnPool);
         if (connection.Features.Get<IConnectionLifetimeNotificationFeature>() is { } lifetime)
         {
             lifetime.RequestClose();
@@ -220,7 +243,7 @@ internal sealed class HubClients(ServiceMonitor monitor)
         int dropped = 0;
         for (; _backlog.Bytes > Backlog.BytesMax; dropped++)
         {
-            _ = CloseAsync(slowest[dropped].Connection, Forget(slowest[dropped]));
+            _ = CloseAsync(slowest[dropped].Connection, TooSlow, Forget(slowest[dropped]));
         }
 
         monitor.Count("dropped", dropped);
@@ -271,6 +294,7 @@ internal sealed class HubClients(ServiceMonitor monitor)
     private sealed class Client(HubConnectionContext connection)
     {
         internal readonly HubConnectionContext Connection = connection;
+        internal readonly long SinceMs = Ambient.TickCount;
         internal readonly HashSet<(HubAction, string)> Sets = [];
 
         /// <summary>Null unless a write is in flight.</summary>

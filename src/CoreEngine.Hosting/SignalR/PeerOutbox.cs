@@ -58,6 +58,9 @@ internal sealed class PeerOutbox(
 
     internal uint Peer => peer;
 
+    /// <summary>Gets the time at which a dropped message was sent.</summary>
+    internal Action<long>? OnLoss { get; init; }
+
     internal bool IsSending => Volatile.Read(ref _isSending);
 
     /// <summary>Sends no message. Completes like one, after all that were added before.</summary>
@@ -106,6 +109,7 @@ internal sealed class PeerOutbox(
 
         found?.SetResult(null);
         string problem = $"drops messages for replica {peer}, because {limit >> 20} MiB wait for it";
+        (found is null ? OnLoss : null)?.Invoke(Ambient.TickCount);
         monitor.Count("dropped");
         monitor.Warn(problem);
         return !isAwaited ? Task.CompletedTask : Task.FromException(new IOException(
@@ -120,6 +124,7 @@ internal sealed class PeerOutbox(
             batch = BatchFor(part.Length);
             batch.Envelopes.Add(part);
             batch.Bytes += part.Length;
+            batch.SentAtMs = found is null ? Ambient.TickCount : batch.SentAtMs;
             _bytes += part.Length + OverheadBytes;
         }
 
@@ -263,6 +268,11 @@ internal sealed class PeerOutbox(
             monitor.Count(isDelivered ? "sent" : "dropped", batch.Messages);
         }
 
+        if (!isDelivered && batch.SentAtMs is { } sentAtMs)
+        {
+            OnLoss?.Invoke(sentAtMs);
+        }
+
         if (!isDelivered && batch.Envelopes.Count > 0)
         {
             // Health names an unreachable replica already, and only for as long as it is.
@@ -285,6 +295,9 @@ internal sealed class PeerOutbox(
         /// <summary>Those whose last envelope is here.</summary>
         internal int Messages;
         internal long DialEndMs;
+
+        /// <summary>Of the last message whose loss its sender would not notice.</summary>
+        internal long? SentAtMs;
         internal List<(int Index, TaskCompletionSource<bool?> Found)>? Questions;
     }
 }

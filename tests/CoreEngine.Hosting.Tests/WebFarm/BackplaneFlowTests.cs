@@ -38,7 +38,13 @@ public sealed class BackplaneFlowTests
             await isolated;
             await SendAsync(others);
             farm.Network.Heal();
-            await Ambient.Delay(100);
+            await Ambient.Delay(1000);
+
+            // Each side has dropped messages for the other, so all clients connect again.
+            Assert.All(clients, static it => Assert.NotNull(it.Client.Close));
+            former.AddRange(clients);
+            clients.Clear();
+            await Task.WhenAll(Enumerable.Range(1, 3).Select(ConnectAsync));
             await SendAsync([1, 2, 3]);
 
             Task sending = SendAsync(others);
@@ -80,6 +86,38 @@ public sealed class BackplaneFlowTests
                 await UntilAsync(() => client.Received.Contains(sent[^1]));
                 Assert.Equal(sent, client.Received.Where(sent.Contains));
             }
+        }
+    }
+
+    [SimulatedFact]
+    public async Task Only_clients_that_may_have_missed_a_message_are_told_to_reconnect()
+    {
+        await using Instances farm = await Instances.StartAsync(3);
+        RecordingClient near = await farm.ConnectAsync(2), far = await farm.ConnectAsync(3);
+        await CutOffAsync(static () => Ambient.Delay(3000));
+        Assert.Null(far.Close);
+
+        var later = new RecordingClient("later");
+        await CutOffAsync(async () =>
+        {
+            await farm.Hub(1).SendAllAsync("m", [1]);
+            await Ambient.Delay(1000);
+            _ = await farm.ConnectAsync(3, later);
+        });
+        await farm.Hub(1).SendAllAsync("m", [2]);
+
+        Assert.True(far.Close?.AllowReconnect);
+        Assert.Empty(far.Received);
+        Assert.Equal((null, null), (near.Close, later.Close));
+        Assert.Equal((2, 1), (near.Received.Count, later.Received.Count));
+
+        async Task CutOffAsync(Func<Task> meanwhile)
+        {
+            farm.Network.Partition(3);
+            await meanwhile();
+            await Ambient.Delay(15_000);
+            farm.Network.Heal();
+            await Ambient.Delay(15_000);
         }
     }
 

@@ -15,7 +15,9 @@ using Microsoft.Extensions.DependencyInjection;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>Finds a type's serializer where the framework does, and is the default for text, bytes and JSON.</summary>
-internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheSerializer<T>
+/// <param name="json">Null for text and bytes.</param>
+/// <param name="mark">The <see cref="JsonTypeMark"/>. Null unless the JSON has the default options.</param>
+internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json, byte[]? mark = null) : IHybridCacheSerializer<T>
 {
     /// <summary>Whether callers may share one instance.</summary>
     internal static readonly bool IsImmutable = typeof(T) == typeof(string)
@@ -42,19 +44,24 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheS
             }
         }
 
-        return new HybridSerializer<T>(JsonOf(
-            services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<T>))
-            ?? services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<>))));
+        JsonSerializerOptions? own = services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<T>))
+            ?? services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<>));
+        JsonTypeInfo<T> type = JsonOf(own);
+        return new HybridSerializer<T>(type, own is null ? JsonTypeMark.Of(type) : null);
     }
 
     public T Deserialize(ReadOnlySequence<byte> source)
     {
-        if (json is null)
+        ReadOnlySpan<byte> bytes = source.IsSingleSegment ? source.FirstSpan : source.ToArray();
+        if (JsonTypeMark.IsIn(bytes))
         {
-            return (T)(typeof(T) == typeof(string) ? (object)Encoding.UTF8.GetString(source) : source.ToArray());
+            bytes = mark is not null && bytes.StartsWith(mark)
+                ? bytes[mark.Length..]
+                : throw new JsonException("The entry was written as another type.");
         }
 
-        return JsonSerializer.Deserialize(source.IsSingleSegment ? source.FirstSpan : source.ToArray(), json)!;
+        return json is not null ? JsonSerializer.Deserialize(bytes, json)!
+            : (T)(typeof(T) == typeof(string) ? (object)Encoding.UTF8.GetString(bytes) : bytes.ToArray());
     }
 
     public void Serialize(T value, IBufferWriter<byte> target)
@@ -65,6 +72,7 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheS
             return;
         }
 
+        target.Write(mark);
         using var writer = new Utf8JsonWriter(target);
         JsonSerializer.Serialize(writer, value, json);
     }
@@ -73,7 +81,7 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json) : IHybridCacheS
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "it throws if reflection is turned off")]
     private static JsonTypeInfo<T> JsonOf(JsonSerializerOptions? options)
     {
-        // An entry does not record its type. One with other members must be a miss, not a value with nulls and zeros.
+        // An entry of 0.6.0 has no mark. One with other members must be a miss, not a value with nulls and zeros.
         options ??= new()
         {
             IncludeFields = true,

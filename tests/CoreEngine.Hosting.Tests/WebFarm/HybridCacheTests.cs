@@ -257,7 +257,7 @@ public sealed class HybridCacheTests
     }
 
     [SimulatedFact]
-    public async Task An_entry_with_other_members_is_a_miss()
+    public async Task An_entry_of_another_type_is_a_miss()
     {
         await using Instances farm = await Instances.StartAsync(1);
         Assert.False(await HitsAsync(new { Name = "a", Count = 1 }, new { Title = "b", Count = 2 }));
@@ -265,6 +265,12 @@ public sealed class HybridCacheTests
         Assert.False(await HitsAsync(new { Name = "a", Count = 1 }, new { Name = "b" }));
         Assert.False(await HitsAsync(new[] { new { Name = "a" } }, new[] { new { Title = "b" } }));
         Assert.False(await HitsAsync(new { Length = 1 }, new Optional(null) { Count = 2 }));
+        Assert.False(await HitsAsync(new { Day = DayOfWeek.Monday }, new { Day = DateTimeKind.Utc }));
+        Assert.False(await HitsAsync(new { Data = "abcd" }, new { Data = new byte[1] }));
+        Assert.False(await HitsAsync(DateTimeOffset.UnixEpoch, DateTime.UnixEpoch));
+        Assert.False(await HitsAsync(new { Name = "a" }, "text"));
+        Assert.False(await HitsAsync(new Wide((1, 2)), new Tall((1, 2))));
+        Assert.True(await HitsAsync(new { A = 1, B = Enumerable.Range(0, 2) }, new { B = new int[1], A = (int?)1 }));
         Assert.True(await HitsAsync(new Optional(null) { Count = 1 }, new Optional("b") { Count = 2 }));
 
         async Task<bool> HitsAsync<TStored, TRead>(TStored stored, TRead fresh)
@@ -279,6 +285,10 @@ public sealed class HybridCacheTests
             return !isMiss;
         }
     }
+
+    private sealed record Wide((int Width, int Height) Size, Wide? Next = null);
+
+    private sealed record Tall((int Height, int Width) Size, Tall? Next = null);
 
     /// <summary>Its JSON lacks some members, and has one that cannot be set.</summary>
     private sealed record Optional([property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Note)

@@ -21,6 +21,11 @@ internal sealed class SessionRenewals(IDistributedCache cache)
     private long _periodStart = Ambient.Time.GetTimestamp();
     private int _inflight;
 
+    /// <summary>The last request may come a whole period after the last renewal, and must still count.</summary>
+    internal static TimeSpan LifetimeOf(TimeSpan idleTimeout) => idleTimeout < TimeSpan.MaxValue / 2
+        ? idleTimeout + (idleTimeout / PeriodsPerTimeout)
+        : idleTimeout;
+
     /// <summary>The session's next request makes up for a renewal that fails or finds no capacity.</summary>
     internal void Start(string key, TimeSpan idleTimeout)
     {

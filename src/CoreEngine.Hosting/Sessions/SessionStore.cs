@@ -24,8 +24,9 @@ internal sealed class SessionStore(IDistributedCache cache, IHttpContextAccessor
         bool isNewSessionKey)
     {
         var entry = new SessionEntry(cache, sessionKey, ioTimeout, isNewSessionKey);
+        TimeSpan lifetime = SessionRenewals.LifetimeOf(idleTimeout);
         var content = new DistributedSession(
-            entry.Copy, sessionKey, idleTimeout, Timeout.InfiniteTimeSpan, tryEstablishSession, logs, isNewSessionKey);
+            entry.Copy, sessionKey, lifetime, Timeout.InfiniteTimeSpan, tryEstablishSession, logs, isNewSessionKey);
         Action? renew = isNewSessionKey ? null : () => _renewals.Start(sessionKey, idleTimeout);
         return new StoredSession(content, entry, requests.HttpContext, renew);
     }

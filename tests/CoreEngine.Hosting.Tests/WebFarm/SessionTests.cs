@@ -54,6 +54,10 @@ public sealed class SessionTests
             _ = await TextAsync(i < 3 ? replica : client, "/plain");
         }
 
+        // This request is too soon after the last one for a renewal of its own.
+        await Ambient.Delay(TimeSpan.FromSeconds(2.5));
+        _ = await TextAsync(client, "/plain");
+        await Ambient.Delay(TimeSpan.FromSeconds(59));
         Assert.Equal("empty", await TextAsync(client, "/get"));
         await Ambient.Delay(TimeSpan.FromSeconds(100));
         Assert.Equal("none", await TextAsync(client, "/get"));

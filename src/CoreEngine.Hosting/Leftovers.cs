@@ -47,7 +47,7 @@ internal sealed class Leftovers(Engine engine, HostSettings settings)
             }
             else
             {
-                leftover.Where(it => it.Id == HostSettings.IdOf(it.Name)).ToList().ForEach(it => absences.Add(it.Id));
+                leftover.Where(it => it.Name == leftover.Key).ToList().ForEach(it => absences.Add(it.Id));
                 bool warns = leftover.Any(IsDropped) && !settings.Dropped.Contains(leftover.Key);
                 log.StoredButNotAdded(warns ? LogLevel.Warning : LogLevel.Information, leftover.Key, settings.Path);
             }

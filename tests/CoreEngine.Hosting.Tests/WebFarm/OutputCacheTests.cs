@@ -164,12 +164,15 @@ public sealed class OutputCacheTests
         Task<string> GetAsync(string path) => http.GetStringAsync(new Uri(path, UriKind.Relative));
     }
 
-    [SimulatedFact]
-    public async Task The_caches_are_emptied_once_when_a_replica_returns_from_a_release_without_them()
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_caches_are_emptied_once_when_a_replica_returns_from_a_release_without_them(bool hasOwnId)
     {
         bool hasCaches = true;
         await using var hosts = new HostCluster(3, engine =>
             _ = hasCaches ? engine.AddDistributedCache().AddOutputCache() : engine.AddDistributedCache());
+        Configure();
         await hosts.StartAllAsync();
         await StoreOf(hosts[1]).SetAsync("page", [1], null, Hour, default);
         await RestartAsync(withCaches: false);
@@ -185,7 +188,14 @@ public sealed class OutputCacheTests
         {
             await hosts.StopAsync(3);
             hasCaches = withCaches;
+            Configure();
             await hosts.StartAllAsync();
+        }
+
+        void Configure()
+        {
+            const string Id = "Groups:output-cache:Group";
+            _ = hasCaches && hasOwnId ? hosts.Settings.TryAdd(Id, "77") : hosts.Settings.Remove(Id);
         }
     }
 

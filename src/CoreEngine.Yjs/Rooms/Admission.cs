@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting;
 using CoreEngine.IO;
+using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Http;
 
 namespace CoreEngine.Yjs.Rooms;
@@ -15,6 +16,9 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
 {
     private const int RenewalMs = 30_000;
     private const int BrokenSlots = 1024;
+
+    /// <summary>A JWT is accepted for minutes after it has expired. Its page would reconnect without a pause.</summary>
+    private const int ExpiredGraceMs = 5000;
 
     /// <summary>Requests whose connection broke, as by <c>Abort</c> when a token expired. If they are denied, their
     /// pages keep retrying for a while, because pages renew a token without calling <c>connect</c>.</summary>
@@ -142,6 +146,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         try
         {
             using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
+            using ITimer? expiry = CloseAtExpiry(context, outbox, hash);
             var confirmation = new Confirmation(room, outbox);
             await using (confirmation.ConfigureAwait(false))
             {
@@ -151,7 +156,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
 
             if (socket.CloseStatus is null && outbox.Closure!.Reason == CloseReason.ClientLeft)
             {
-                _broken[hash % BrokenSlots] = new(hash, Ambient.TickCount + RenewalMs);
+                AwaitRenewal(hash);
             }
 
             server.Telemetry.Closed(name, outbox.Closure!.Reason, outbox.Closure.Message);
@@ -161,6 +166,23 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             server.Leave(room, outbox);
         }
     }
+
+    /// <summary>A connection must not outlive its login. The page reconnects, and is then authorized again.</summary>
+    private ITimer? CloseAtExpiry(HttpContext context, SendQueue outbox, int hash)
+    {
+        AuthenticateResult? login = context.Features.Get<IAuthenticateResultFeature>()?.AuthenticateResult;
+        return login?.Properties?.ExpiresUtc - Ambient.UtcNow is not { } left ? null : Ambient.Time.CreateTimer(
+            _ =>
+            {
+                AwaitRenewal(hash);
+                outbox.Close(new(CloseReason.Unavailable, "The login has expired. Connect again."));
+            },
+            state: null,
+            TimeSpan.FromMilliseconds(double.Clamp(left.TotalMilliseconds, ExpiredGraceMs, int.MaxValue)),
+            Timeout.InfiniteTimeSpan);
+    }
+
+    private void AwaitRenewal(int hash) => _broken[hash % BrokenSlots] = new(hash, Ambient.TickCount + RenewalMs);
 
     private Task<(int, string)?> RefuseNameAsync(HttpContext context, string detail)
     {

@@ -9,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Yjs.Format;
 using CoreEngine.Yjs.Rooms;
 using CoreEngine.Yjs.Tests.Format;
+using Microsoft.AspNetCore.Authentication;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
 
@@ -204,6 +205,29 @@ public sealed class ServerTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_connection_ends_with_its_login_and_its_page_has_time_to_renew_that()
+    {
+        bool admits = true;
+        await using Site site = await Site.StartAsync(1, new()
+        {
+            Authorize = (context, _) =>
+            {
+                int days = context.Request.Query["user"] == "ann" ? 0 : 400;
+                context.Features.Set<IAuthenticateResultFeature>(new Login(DateTimeOffset.UtcNow.AddDays(days)));
+                return new(admits ? YjsAccess.ReadWrite : YjsAccess.Denied);
+            },
+        });
+        Client bob = await site.JoinAsync(1, "room?user=bob"), ann = await site.ConnectAsync(1, "room?user=ann");
+        ann.StartReading();
+        admits = false;
+
+        Assert.Equal(1013, await ann.ClosedAsync());
+        Assert.Equal(403, (await site.ConnectAsync(1, "room?user=ann")).Status);
+        await bob.SyncAsync();
+    }
+
+    [Fact]
     public async Task A_request_that_was_being_authorized_does_not_escape_a_close()
     {
         (TaskCompletionSource entered, TaskCompletionSource<YjsAccess> decided) = (new(), new());
@@ -251,4 +275,10 @@ public sealed class ServerTests
 
     private static Task UntilPurgedAsync(Site site) => UntilAsync(
         async () => (await site.EntriesAsync(1)).Values.All(static entry => entry.AsSpan().IndexOf("secret"u8) < 0));
+
+    private sealed class Login(DateTimeOffset expires) : IAuthenticateResultFeature
+    {
+        public AuthenticateResult? AuthenticateResult { get; set; } =
+            AuthenticateResult.Success(new(new(), new() { ExpiresUtc = expires }, "test"));
+    }
 }

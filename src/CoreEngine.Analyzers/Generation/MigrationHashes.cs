@@ -5,24 +5,34 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace CoreEngine.Analyzers.Generation;
 
-/// <summary>Identifies each item of a class's StateMigrations by its source, so that the engine notices one that has
-/// moved. A compiled lambda has only a name that depends on its position.</summary>
+/// <summary>Identifies each item of a class's StateMigrations by its name, so that the engine notices one that has
+/// moved. A lambda has none: its source cannot tell an edit from a replacement.</summary>
 internal static class MigrationHashes
 {
-    /// <summary>A table's rows can stay unmigrated for years, so their migrations must not escape the check.</summary>
+    /// <summary>Rows can stay unmigrated for years, so no migration may escape the check.</summary>
     internal static void RequireList(Unit unit)
     {
-        if (unit.Type.GetMembers("StateMigrations").FirstOrDefault() is { } property)
+        if (MemberOf(unit.Type, "StateMigrations") is { } property)
         {
-            _ = unit.Require(
-                ItemsOf(unit.Type) is not null,
-                property,
-                "must be one list without a spread or a call on it, as in '=> [First, Second]', so that the engine "
-                    + "notices a migration that has moved. The items may be declared elsewhere.");
+            string? fault = FindFault(ItemsOf(unit.Type)?.ToArray());
+            _ = unit.Require(fault is null, property, fault ?? "");
         }
     }
 
-    internal static IEnumerable<uint> Of(INamedTypeSymbol type) => ItemsOf(type)?.Select(Hash) ?? [];
+    internal static IEnumerable<uint> Of(INamedTypeSymbol type) => ItemsOf(type)?.Select(NameOf).Select(Hash) ?? [];
+
+    private static string? FindFault(SyntaxNode[]? items) =>
+        items is null
+            ? "must be one list without a spread or a call on it, as in '=> [First, Second]', so that the engine "
+                + "notices a migration that has moved. The items may be declared elsewhere."
+        : items.Any(static it => NameOf(it) is null)
+            ? "must name each migration, as in '[AddCurrency, MigrateEach(\"Accounts\", ToEuros)]', because the data "
+                + "records those names. Move each lambda into a method, and write each path as a literal."
+        : items.GroupBy(NameOf).FirstOrDefault(static same => same.Any(it => !it.IsEquivalentTo(same.First(), false)))
+            is { } repeated
+            ? $"has different migrations with the name '{repeated.Key}'. The data records a name without its class, "
+                + "so rename the later one."
+        : null;
 
     /// <returns>Null unless the property, or the member that it names, is one list without a spread.</returns>
     private static IEnumerable<SyntaxNode>? ItemsOf(INamedTypeSymbol type)
@@ -52,11 +62,30 @@ internal static class MigrationHashes
     };
 
     private static SyntaxNode? SourceOf(INamedTypeSymbol type, string name) =>
-        type.GetMembers(name).FirstOrDefault()?.DeclaringSyntaxReferences.FirstOrDefault()?.GetSyntax();
+        MemberOf(type, name)?.DeclaringSyntaxReferences.FirstOrDefault()?.GetSyntax();
+
+    /// <summary>The class or a base class in its project may declare it.</summary>
+    private static ISymbol? MemberOf(INamedTypeSymbol type, string name) => type.SelfAndBases()
+        .Where(it => SymbolEqualityComparer.Default.Equals(it.ContainingAssembly, type.ContainingAssembly))
+        .SelectMany(it => it.GetMembers(name)).FirstOrDefault();
 
     private static bool IsList(SyntaxNode node) => node is CollectionExpressionSyntax or InitializerExpressionSyntax;
 
-    /// <summary>FNV-1a over the tokens, so layout and comments do not count.</summary>
-    private static uint Hash(SyntaxNode item) => item.DescendantTokens().SelectMany(static it => it.Text)
-        .Aggregate(2166136261u, static (hash, letter) => unchecked((hash ^ letter) * 16777619u));
+    /// <summary>A member's name without its owner, so that it may move to another class. MigrateEach adds its path.
+    /// </summary>
+    private static string? NameOf(SyntaxNode item) => item switch
+    {
+        ExpressionElementSyntax element => NameOf(element.Expression),
+        SimpleNameSyntax name => name.Identifier.ValueText,
+        MemberAccessExpressionSyntax member => NameOf(member.Name),
+        InvocationExpressionSyntax { ArgumentList.Arguments: { Count: 2 } arguments } call
+            when NameOf(call.Expression) == "MigrateEach" && NameOf(arguments[1].Expression) is { } function
+                && arguments[0].Expression is LiteralExpressionSyntax path =>
+            $"{path.Token.ValueText.Replace("?", "")}: {function}",
+        _ => null,
+    };
+
+    /// <summary>FNV-1a.</summary>
+    private static uint Hash(string? name) =>
+        (name ?? "").Aggregate(2166136261u, static (hash, letter) => unchecked((hash ^ letter) * 16777619u));
 }

@@ -27,7 +27,7 @@ internal static class TableRules
             _ = unit.Require(fault is null, field.Declared, fault ?? "");
         }
 
-        if (tables.Length > 0)
+        if (unit.Type.IsTransactional())
         {
             MigrationHashes.RequireList(unit);
         }

@@ -80,7 +80,9 @@ internal interface IPoints : IStateMachine
 internal sealed partial class Points : IPoints
 {
     protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-        [.. Enumerable.Repeat<Func<JsonNode?, JsonNode?>>(static old => 2 * (long)old!, ApplicationVersion)];
+        new Func<JsonNode?, JsonNode?>[] { Twice, Twice, Twice }[..ApplicationVersion];
+
+    private static JsonNode Twice(JsonNode? old) => 2 * (long)old!;
 
     protected override void OnVersionRaised(int previousVersion, CommandContext context) => State *= 100;
 

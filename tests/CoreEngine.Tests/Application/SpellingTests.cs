@@ -160,8 +160,9 @@ public sealed partial class SpellingTests
     {
         private readonly Table<int, Page> _pages = [];
 
-        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [MigrateEach("Pages", static page => page)];
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [MigrateEach("Pages", Keep)];
+
+        private static JsonNode? Keep(JsonNode? page) => page;
 
         [Command]
         public void Put(string title) => _pages[1] = new(title.Length);
@@ -172,8 +173,9 @@ public sealed partial class SpellingTests
     {
         private readonly Table<int, BinaryPage> _pages = [];
 
-        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [MigrateEach("Pages", static page => page)];
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [MigrateEach("Pages", Keep)];
+
+        private static JsonNode? Keep(JsonNode? page) => page;
 
         [Command]
         public void Put(string title) => _pages[1] = new(title.Length, []);

@@ -98,8 +98,9 @@ internal static partial class Plans
     {
         private readonly Table<int, int> _numbers = [];
 
-        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [MigrateEach("Numbers", static it => (int)it! * 2)];
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [MigrateEach("Numbers", Twice)];
+
+        private static JsonNode Twice(JsonNode? number) => (int)number! * 2;
 
         [Command]
         public void Add(int number) => _numbers.Add(number, number);
@@ -109,17 +110,23 @@ internal static partial class Plans
     internal sealed partial class Inserted
     {
         private static readonly Func<JsonNode?, JsonNode?>[] All =
-        [
-            MigrateEach("Numbers", static it => (int)it! + 1),
-
-            // Neither a comment nor the layout hides it.
-            MigrateEach(
-                "Numbers", static it => (int)it! * 2),
-        ];
+            [MigrateEach("Numbers", EditedAndAppended.Next), MigrateEach("Numbers", EditedAndAppended.Twice)];
 
         private readonly Table<int, int> _numbers = [];
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => All;
+
+        [Query]
+        public int Sum() => _numbers.Values.Sum();
+    }
+
+    [Replicated]
+    internal sealed partial class Reconsidered
+    {
+        private readonly Table<int, int> _numbers = [];
+
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+            [MigrateEach("Numbers", EditedAndAppended.Twice), MigrateEach("Numbers", EditedAndAppended.Twice)];
 
         [Query]
         public int Sum() => _numbers.Values.Sum();
@@ -131,7 +138,11 @@ internal static partial class Plans
         private readonly Table<int, int> _numbers = [];
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [MigrateEach("Numbers", static row => 2 * (int)row!), MigrateEach("Numbers", static it => (int)it! + 1)];
+            [MigrateEach("Numbers?", Twice), MigrateEach("Numbers", Next)];
+
+        internal static JsonNode Twice(JsonNode? row) => 2 * (int)row!;
+
+        internal static JsonNode Next(JsonNode? row) => (int)row! + 1;
 
         [Query]
         public int Sum() => _numbers.Values.Sum();

@@ -197,7 +197,7 @@ public sealed class RowReleaseTests
     [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_migration_may_be_edited_but_not_moved(bool replays)
+    public async Task A_migration_may_be_edited_but_not_moved_as_well(bool replays)
     {
         GroupOptions? options = replays ? NoSnapshots : null;
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
@@ -206,8 +206,19 @@ public sealed class RowReleaseTests
         Assert.True(replays || (await doubled.Group.SnapshotAsync()).IsTaken);
 
         string complaint = await ComplaintAsync(cluster, new Plans.Inserted(), options);
-        Assert.Contains("Item 2 of StateMigrations was item 1", complaint);
+        Assert.Contains("Item 1 of StateMigrations had another name", complaint);
         Assert.Equal(6, (await (await OpenAsync(cluster, new Plans.EditedAndAppended(), options)).SumAsync()).Value);
+    }
+
+    [SimulatedFact]
+    public async Task A_migration_that_stored_nothing_may_be_replaced()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        _ = (await (await OpenAsync(cluster, new Plans.Doubled())).AddAsync(5)).EnsureSuccess();
+        Assert.Equal(6, (await (await OpenAsync(cluster, new Plans.EditedAndAppended())).SumAsync()).Value);
+        await Ambient.Delay(TimeSpan.FromSeconds(10));
+
+        Assert.Equal(10, (await (await OpenAsync(cluster, new Plans.Reconsidered())).SumAsync()).Value);
     }
 
     [SimulatedFact]

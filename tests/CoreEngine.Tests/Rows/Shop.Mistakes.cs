@@ -157,8 +157,10 @@ internal static partial class Shop
         private readonly Table<(int Day, int Till, Tier Tier), long> _sales = [];
         private long _count;
 
-        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [static old => new JsonObject { ["Count"] = old!["Accounts"]!.AsObject().Count }];
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [CountAccounts];
+
+        private static JsonObject CountAccounts(JsonNode? old) =>
+            new() { ["Count"] = old!["Accounts"]!.AsObject().Count };
 
         [Command]
         public void Touch() => _count++;

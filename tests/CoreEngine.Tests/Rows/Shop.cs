@@ -144,11 +144,11 @@ internal static partial class Shop
         private long _puts;
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-        [
-            MigrateEach("Accounts", ToEuros),
-            static old => new JsonObject { ["Puts"] = old!["Count"]!.DeepClone() },
-            MigrateEach("Dropped?", static _ => throw new InvalidOperationException()),
-        ];
+            [MigrateEach("Accounts", ToEuros), RenameCount, MigrateEach("Dropped?", Fail)];
+
+        private static JsonObject RenameCount(JsonNode? old) => new() { ["Puts"] = old!["Count"]!.DeepClone() };
+
+        private static JsonNode Fail(JsonNode? row) => throw new InvalidOperationException();
 
         [Command]
         public void Put(string id, long cents) => (_accounts[id], _puts) = (new(cents / 100m, Tier.Gold), _puts + 1);

@@ -55,7 +55,9 @@ internal static partial class Wallets
         private readonly Table<string, Former> _former = new(StringComparer.OrdinalIgnoreCase);
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
-            [MigrateEach("Members", RemoveCard), MigrateEach("Former", RemoveCard), static _ => new JsonObject()];
+            [MigrateEach("Members", RemoveCard), MigrateEach("Former", RemoveCard), ClearFields];
+
+        private static JsonObject ClearFields(JsonNode? fields) => [];
 
         [Command]
         public int Look(int id) => _members[id].Migrations;

@@ -46,7 +46,7 @@ internal sealed record StoredTable(string Name, string Key, bool IgnoresCase, St
 /// <param name="Tables">A table's position gives its tree, so it never moves.</param>
 internal sealed record RowCatalog(int Version, StoredShape Fields, StoredTable[] Tables)
 {
-    /// <summary>A hash of the source of each state migration, in their order. Empty if that is unknown.</summary>
+    /// <summary>A hash of the name of each state migration, in their order. Empty if that is unknown.</summary>
     internal uint[] MigrationHashes { get; init; } = [];
 
     /// <exception cref="InvalidDataException">The bytes are not a catalog.</exception>

@@ -23,7 +23,7 @@ internal sealed class RowCheck(RowSchema schema, IRowHost host)
     /// <exception cref="InvalidDataException">This release cannot read a row whole.</exception>
     internal void RequireAll(RowVersion rows)
     {
-        RowMigrations.RequireOrder(rows.Catalog.MigrationHashes, schema.Own.MigrationHashes);
+        RowMigrations.RequireOrder(rows.Catalog, schema.Own.MigrationHashes);
         RowLayout layout = schema.LayoutOf(rows);
         for (int id = RowVersion.FirstTable; id < rows.Trees.Count; id++)
         {
@@ -49,7 +49,7 @@ internal sealed class RowCheck(RowSchema schema, IRowHost host)
 
         if (id == RowVersion.CatalogTree)
         {
-            RowMigrations.RequireOrder(rows.Catalog.MigrationHashes, schema.Own.MigrationHashes);
+            RowMigrations.RequireOrder(rows.Catalog, schema.Own.MigrationHashes);
         }
 
         if (id >= RowVersion.FirstTable && schema.LayoutOf(rows) is var layout

@@ -46,19 +46,19 @@ internal sealed class RowMigrations
 
     /// <summary>Data records only how many migrations it has had, so none may move. One may be edited in its place.
     /// </summary>
-    /// <exception cref="InvalidDataException">One has moved.</exception>
-    internal static void RequireOrder(uint[] stored, uint[] own)
+    /// <exception cref="InvalidDataException">One has moved, or has another name.</exception>
+    internal static void RequireOrder(RowCatalog catalog, uint[] own)
     {
-        bool Stays(int at) => at < int.Min(stored.Length, own.Length) && stored[at] == own[at];
-        foreach ((int now, uint hash) in own.Index().Where(it => !Stays(it.Index)))
+        // A migration that no stored shape has had may be abandoned, as after a rollback.
+        int used = catalog.Tables.SelectMany(static it => it.Shapes).Append(catalog.Fields)
+            .Max(static it => it.Migrations);
+        uint[] stored = [.. catalog.MigrationHashes.Take(used)];
+        int same = stored.AsSpan().CommonPrefixLength(own);
+        if (same < int.Min(stored.Length, own.Length))
         {
-            if (Enumerable.Range(0, stored.Length).FirstOrDefault(at => stored[at] == hash && !Stays(at), -1)
-                is >= 0 and int before)
-            {
-                throw new InvalidDataException(
-                    $"Item {now + 1} of StateMigrations was item {before + 1} in an earlier release, so one migration "
-                    + "would run twice or be skipped. Move it back, and add new ones only at the end of the list.");
-            }
+            throw new InvalidDataException(
+                $"Item {same + 1} of StateMigrations had another name in an earlier release, so one migration might "
+                + "run twice or be skipped. Restore the names and their order, and add new ones only at the end.");
         }
     }
 

@@ -43,6 +43,12 @@ public sealed class PersistentBatch
     /// <summary>Set if the group must vote on the results before they are committed.</summary>
     internal HeldTransaction? Held { get; init; }
 
+    /// <summary>The last entry requests an erasure, so the next snapshot must hold nothing that was deleted.</summary>
+    internal bool EndsWithErasure { get; init; }
+
+    /// <summary>Its transaction may rewrite much of the database.</summary>
+    internal bool IsBulk => Rise is not null || EndsWithErasure;
+
     /// <summary>Whether a record was created after the last reply.</summary>
     internal bool IsRecorded { get; private set; }
 

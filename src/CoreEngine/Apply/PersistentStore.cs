@@ -297,7 +297,12 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         ulong keepFrom = ulong.Min(_keepFrom, (_pruned ?? _keepFrom) + PruneEntries + (2 * (ulong)run.Count));
         HeldTransaction? held = commands.Count > 0 || rise is not null ? Held : null;
         held?.Begin(first, last);
-        return new PersistentBatch(commands, last, keepFrom, replies, Encode) { Rise = rise, Held = held };
+        return new PersistentBatch(commands, last, keepFrom, replies, Encode)
+        {
+            Rise = rise,
+            Held = held,
+            EndsWithErasure = sessions.ErasedAt == last,
+        };
 
         byte[] Encode()
         {

@@ -217,6 +217,12 @@ internal sealed class SessionStage
 
             entries++;
             length += size;
+
+            // A database prepares the erasure at the end of its transaction, which must be one place on all replicas.
+            if (kind == EntryFlags.SessionControl && ErasedAt == header.Index)
+            {
+                break;
+            }
         }
 
         return length;

@@ -13,6 +13,10 @@ internal static partial class SqlText
     internal static string Normalize(string sql) =>
         string.Join(' ', Tokens().Matches(sql).Select(static m => m.Groups[1].Value).Where(static t => t.Length > 0));
 
+    /// <summary>The module of a CREATE VIRTUAL TABLE, in capitals.</summary>
+    internal static string? ModuleOf(string sql) =>
+        Normalize(sql).ToUpperInvariant().Split(' ').SkipWhile(static token => token != "USING").ElementAtOrDefault(1);
+
     /// <summary>The parts of a CREATE INDEX or CREATE TABLE that compute values for SQLite to store.</summary>
     internal static IEnumerable<string> StoredExpressions(string sql) =>
         Stored().Matches(Normalize(sql)).Select(static match => match.Value);

@@ -14,6 +14,26 @@ internal static class SqliteErasure
 {
     private const long FillerBytesMax = 16 * 1024 * 1024;
 
+    /// <summary>A full-text index only marks a word as deleted, until its segments are merged.</summary>
+    /// <remarks>Runs in the transaction of the request, because snapshots copy the index as it is.</remarks>
+    internal static void MergeTextIndexes(DbConnection writer, PersistentBatch batch)
+    {
+        if (!batch.EndsWithErasure)
+        {
+            return;
+        }
+
+        const string VirtualTables = "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
+        foreach ((string table, string? module) in writer.Query(
+            VirtualTables, static row => (SqlText.Quote(row.GetString(0)), SqlText.ModuleOf(row.GetString(1)))))
+        {
+            if (module is "FTS4" or "FTS5")
+            {
+                _ = writer.Execute($"INSERT INTO main.{table} ({table}) VALUES ('optimize')");
+            }
+        }
+    }
+
     /// <summary>Also rewrites the progress table without the records before an index, which hold replies.</summary>
     internal static void ZeroFreePages(DbConnection writer, ulong index)
     {

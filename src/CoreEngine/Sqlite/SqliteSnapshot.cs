@@ -242,8 +242,7 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
             _ => true,
         };
 
-        private string? Module => Normalize(Sql).ToUpperInvariant().Split(' ')
-            .SkipWhile(static token => token != "USING").ElementAtOrDefault(1);
+        private string? Module => ModuleOf(Sql);
 
         /// <remarks>A virtual table creates and fills its own tables, and quotes their names in its own way.</remarks>
         internal string[] Create() => Type != "shadow" ? [Sql] :

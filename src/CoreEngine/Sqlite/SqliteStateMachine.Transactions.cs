@@ -42,6 +42,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
             }
             while (held is not null && !await IsAcceptedAsync(held, digest).ConfigureAwait(false));
 
+            SqliteErasure.MergeTextIndexes(Connection, batch);
             Runner.ExecutePrepared(
                 """
                 REPLACE INTO coreengine_progress VALUES ($1, $2);

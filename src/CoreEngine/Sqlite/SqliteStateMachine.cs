@@ -127,7 +127,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
                 FullVolume.Reset();
                 break;
             }
-            catch (Exception error) when (MayRepeat(batch) && FullVolume.MayCure(error, isBulk: batch.Rise is not null))
+            catch (Exception error) when (MayRepeat(batch) && FullVolume.MayCure(error, batch.IsBulk))
             {
                 // The application may have wrapped the driver's error in its own.
                 await FullVolume.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -66,8 +66,13 @@ public sealed class SqliteErasureTests
         Run(other, "SELECT iif(integrity_check = 'ok', 1, json('corrupt')) FROM pragma_integrity_check");
     }
 
-    [Fact]
-    public async Task Rows_and_stored_replies_leave_every_replica_which_then_resumes()
+    /// <summary>An index abbreviates a word that begins like its predecessor, so the kept word begins otherwise.
+    /// </summary>
+    [Theory]
+    [InlineData("fts4(text)")]
+    [InlineData("fts5(text)")]
+    [InlineData("fts5(text, content='', contentless_delete=1)")]
+    public async Task Rows_indexed_words_and_stored_replies_leave_every_replica_which_then_resumes(string module)
     {
         await using var cluster = new DiskCluster(3);
         Dictionary<uint, SqlReplica> machines = [];
@@ -76,10 +81,15 @@ public sealed class SqliteErasureTests
         _ = await SendAsync(Insert);
         Assert.Contains(Secret, await SendAsync("SELECT text FROM people WHERE id = 1"), StringComparison.Ordinal);
         _ = await SendAsync(Delete);
+        _ = await SendAsync($"CREATE VIRTUAL TABLE \"the words\" USING {module}");
+        _ = await SendAsync("INSERT INTO \"the words\" (rowid, text) VALUES (1, 'quixotic'), (2, 'stays')");
+        _ = await SendAsync("DELETE FROM \"the words\" WHERE rowid = 1");
 
         _ = (await cluster.Group(2).EraseHistoryAsync(cluster.Timeout)).EnsureSuccess();
 
         Assert.Empty(FileSearch.Find(cluster.Root.Path, Secret));
+        Assert.Empty(FileSearch.Find(cluster.Root.Path, "quixotic"));
+        Assert.Equal("2", await SendAsync("SELECT rowid FROM \"the words\" WHERE text MATCH 'stays'"));
         _ = await SendAsync("INSERT INTO plain VALUES ('new')");
         await StopAsync();
         await StartAsync();

@@ -85,8 +85,9 @@ internal static class LogFormat
     /// <summary>A HotStuff group's log may start a new chain of signers, which 0.2.0 would ignore.</summary>
     internal const uint RestartedSigners = 16384;
 
-    /// <summary>A HotStuff group has a secret, without which 0.6.0 would replay its commands differently.</summary>
-    internal const uint GroupSecrets = 65536;
+    /// <summary>0.6.0 would replay a group's commands differently: it has a SQLite database, or uses HotStuff and has a
+    /// secret.</summary>
+    internal const uint RevisedCommands = 65536;
 
     /// <summary>Entries may be stored as <see cref="BlockReferences"/>. Durable before the first one is.</summary>
     internal const uint ReferringEntries = 4096;
@@ -94,7 +95,7 @@ internal static class LogFormat
     /// <summary>The features that are marked only once they are used.</summary>
     internal const uint IncompatibleOnUse =
         ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots | RevisedDocuments
-        | RestartedSigners | ReferringEntries | GroupSecrets;
+        | RestartedSigners | ReferringEntries | RevisedCommands;
 
     private const string SegmentPrefix = "seg-";
 

@@ -89,9 +89,10 @@ internal sealed class ReleaseNegotiation(
         gate.HasJsonContext = ledger.Members is [] ? gate.HasJsonContext : HasJsonContext(ledger);
         _isChanged = true;
         move.LedgerChanged();
-        if (ledger.Secret is not null && !group.Options.Protocol.HasFeatureLevels)
+        if ((ledger.Secret is not null && !group.Options.Protocol.HasFeatureLevels)
+            || (IsAnnounced && machine is Apply.IErasableDatabase))
         {
-            _shard.Log.RequireFeature(LogFormat.GroupSecrets);
+            _shard.Log.RequireFeature(LogFormat.RevisedCommands);
         }
     }
 

@@ -37,6 +37,9 @@ public sealed class MissingVolumeTests : IDisposable
     [InlineData("overlay /srv overlay rw,upperdir=/b,fsync=volatile 0 0", "a volatile overlayfs")]
     [InlineData("overlay /srv overlay rw,upperdir=/run/upper 0 0", "tmpfs")]
     [InlineData("overlay /srv overlay rw,upperdir=/b 0 0", null)]
+    [InlineData("/dev/zram0 /srv ext4 rw 0 0", "a disk in RAM")]
+    [InlineData("/dev/ram12 /srv xfs rw 0 0", "a disk in RAM")]
+    [InlineData("/dev/ramses/data /srv ext4 rw 0 0", null)]
     [InlineData("/dev/sdb /srv ext4 rw 0 0", null)]
     public void A_volume_that_a_reboot_empties_is_named(string line, string? kind) =>
         Assert.Equal(kind, new MountTable([], [Root, "tmpfs /run tmpfs rw 0 0", line]).FindVolatile("/srv/shop"));

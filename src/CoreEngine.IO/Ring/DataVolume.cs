@@ -41,7 +41,12 @@ internal readonly record struct DataVolume(string? VolatileKind)
                 _ = NativeMethods.InodeFlags(file, NativeMethods.SetInodeFlags, ref flags);
             }
 
-            return type == Overlay ? OfOverlay(MountOptions(file)) : Of(type);
+            return type switch
+            {
+                Overlay => OfOverlay(MountOptions(file)),
+                Tmpfs or Ramfs => Of(type),
+                _ => new(MountTable.ReadMounted().FindVolatile(directory)),
+            };
         }
         finally
         {

@@ -1,16 +1,20 @@
 using System;
 using System.IO;
 using System.Linq;
+using System.Text.RegularExpressions;
 
 namespace CoreEngine.IO.Ring;
 
 /// <summary>Tells whether a directory is on the volume that was meant for it.</summary>
 /// <param name="Declared">The lines of fstab(5).</param>
 /// <param name="Mounted">The current mounts, in the same format.</param>
-internal sealed record MountTable(string[] Declared, string[] Mounted)
+internal sealed partial record MountTable(string[] Declared, string[] Mounted)
 {
     /// <summary>The table of this machine. It is empty in a simulation, and on systems without these files.</summary>
-    internal static MountTable Read() => new(Lines("/etc/fstab"), Lines("/proc/self/mounts"));
+    internal static MountTable Read() => ReadMounted() with { Declared = Lines("/etc/fstab") };
+
+    /// <summary>The same without the declared mounts.</summary>
+    internal static MountTable ReadMounted() => new([], Lines("/proc/self/mounts"));
 
     /// <summary>The mount point that should hold the directory but is not mounted, if there is one.</summary>
     internal string? FindUnmounted(string directory)
@@ -32,7 +36,15 @@ internal sealed record MountTable(string[] Declared, string[] Mounted)
         var mount => MemoryKindOf(mount),
     };
 
-    private static string? MemoryKindOf(Mount? mount) => mount?.Type is "tmpfs" or "ramfs" ? mount.Type : null;
+    private static string? MemoryKindOf(Mount? mount) => mount switch
+    {
+        { Type: "tmpfs" or "ramfs" } => mount.Type,
+        not null when RamDisk().IsMatch(mount.Device) => "a disk in RAM",
+        _ => null,
+    };
+
+    [GeneratedRegex(@"^/dev/z?ram\d")]
+    private static partial Regex RamDisk();
 
     private static string[] Lines(string path) =>
         !Ambient.IsSimulated && File.Exists(path) ? File.ReadAllLines(path) : [];
@@ -43,7 +55,7 @@ internal sealed record MountTable(string[] Declared, string[] Mounted)
         string path = (followsLinks ? Resolve(Path.GetFullPath(directory)) : directory) + "/";
         return table.Select(static line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
             .Where(static fields => fields is [[not '#', ..], ['/', ..], _, ..])
-            .Select(static it => new Mount(Normalize(it[1]), it[2], it.ElementAtOrDefault(3)?.Split(',') ?? []))
+            .Select(static it => new Mount(it[0], Normalize(it[1]), it[2], it.ElementAtOrDefault(3)?.Split(',') ?? []))
             .Where(mount => path.StartsWith(mount.Point.TrimEnd('/') + "/", StringComparison.Ordinal))
             .OrderBy(static mount => mount.Point.Length).LastOrDefault();
     }
@@ -65,5 +77,5 @@ internal sealed record MountTable(string[] Declared, string[] Mounted)
         return entry.LinkTarget is null ? entry.FullName : Resolve(entry.ResolveLinkTarget(true)!.FullName);
     }
 
-    private sealed record Mount(string Point, string Type, string[] Options);
+    private sealed record Mount(string Device, string Point, string Type, string[] Options);
 }

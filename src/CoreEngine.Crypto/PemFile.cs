@@ -1,6 +1,8 @@
 using System;
 using System.IO;
+using System.Security.AccessControl;
 using System.Text;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Crypto;
 
@@ -24,13 +26,10 @@ internal static class PemFile
         }
 
         using FileStream file = File.OpenRead(path);
-        UnixFileMode mode = OperatingSystem.IsWindows() ? Private : File.GetUnixFileMode(file.SafeFileHandle);
-        if ((mode & (isSecret ? Shared : UnixFileMode.OtherWrite)) != 0)
+        if (FindExposure(file, isSecret) is { } exposure)
         {
             throw new IOException(
-                $"{path}: Other users can {(isSecret ? "access this secret" : "change this file")} (mode "
-                + $"{Convert.ToString((int)mode, 8)}). Run 'chmod {(isSecret ? 600 : 644)}' on it, or mount it with "
-                + "mode 0440.");
+                $"{path}: Other users can {(isSecret ? "access this secret" : "change this file")}{exposure}.");
         }
 
         using var reader = new StreamReader(file);
@@ -51,22 +50,11 @@ internal static class PemFile
     /// <summary>Creates a complete file or none. Never replaces an existing one.</summary>
     internal static void Create(string path, bool isSecret, string text)
     {
-        var options = new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.Write,
-            Options = FileOptions.WriteThrough,
-        };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = isSecret ? Private : Public;
-        }
-
         Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
         string temporary = $"{path}.{Guid.NewGuid():N}.tmp";
         try
         {
-            using (var file = new FileStream(temporary, options))
+            using (FileStream file = CreateNew(temporary, isSecret))
             {
                 file.Write(Encoding.ASCII.GetBytes(text));
             }
@@ -78,4 +66,29 @@ internal static class PemFile
             File.Delete(temporary);
         }
     }
+
+    /// <returns>The end of the message, with the remedy. Null if the file's rights are safe.</returns>
+    private static string? FindExposure(FileStream file, bool isSecret)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            FileSystemRights rights = FileSystemRights.WriteData | (isSecret ? FileSystemRights.ReadData : default);
+            return WindowsRights.AdmitsAll(file.Name, rights) ? $". Run '{WindowsRights.RemedyFor(file.Name)}'" : null;
+        }
+
+        UnixFileMode mode = File.GetUnixFileMode(file.SafeFileHandle);
+        return (mode & (isSecret ? Shared : UnixFileMode.OtherWrite)) == 0 ? null
+            : $" (mode {Convert.ToString((int)mode, 8)}). Run 'chmod {(isSecret ? 600 : 644)}' on it, or mount it with "
+                + "mode 0440";
+    }
+
+    private static FileStream CreateNew(string path, bool isSecret) => OperatingSystem.IsWindows()
+        ? WindowsRights.Create(path, FileMode.CreateNew, FileShare.Read, FileOptions.WriteThrough, isSecret)
+        : new(path, new FileStreamOptions
+        {
+            Mode = FileMode.CreateNew,
+            Access = FileAccess.Write,
+            Options = FileOptions.WriteThrough,
+            UnixCreateMode = isSecret ? Private : Public,
+        });
 }

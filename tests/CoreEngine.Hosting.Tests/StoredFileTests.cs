@@ -15,7 +15,7 @@ public sealed class StoredFileTests
     private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
     [Fact]
-    public async Task New_data_is_private_and_readable_data_gets_a_warning()
+    public async Task New_data_is_private_and_readable_data_becomes_private()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a"));
         cluster.Settings["Shards"] = "2";
@@ -30,7 +30,8 @@ public sealed class StoredFileTests
         const UnixFileMode Open = Owner | UnixFileMode.OtherRead | UnixFileMode.OtherExecute;
         Array.ForEach(paths, static path => File.SetUnixFileMode(path, Open));
         await cluster.StartAllAsync();
-        Assert.Contains(cluster.Log, IsWarning);
+        Assert.All([root, Path.Combine(root, "shard-1")], static it => Assert.Equal(Owner, File.GetUnixFileMode(it)));
+        Assert.DoesNotContain(cluster.Log, IsWarning);
 
         static bool IsWarning(string line) => line.Contains("chmod", StringComparison.Ordinal);
     }

@@ -1,31 +1,30 @@
 using System;
 using System.IO;
+using System.Security.AccessControl;
 using Microsoft.Win32.SafeHandles;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Keeps stored data from the machine's other users. On Windows, files inherit their directory's rights.
-/// </summary>
+/// <summary>Keeps stored data from the machine's other users.</summary>
 internal static class PrivateFiles
 {
     internal const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>An existing directory keeps its mode.</summary>
     internal static DirectoryInfo CreateDirectory(string path) => OperatingSystem.IsWindows()
-        ? Directory.CreateDirectory(path)
+        ? WindowsRights.Private<DirectorySecurity>().CreateDirectory(path)
         : Directory.CreateDirectory(path, Mode | UnixFileMode.UserExecute);
 
     /// <summary>An existing file keeps its mode.</summary>
-    internal static FileStream Create(string path, FileMode mode = FileMode.CreateNew)
-    {
-        var options = new FileStreamOptions { Mode = mode, Access = FileAccess.ReadWrite, Share = FileShare.ReadWrite };
-        if (!OperatingSystem.IsWindows())
+    internal static FileStream Create(string path, FileMode mode = FileMode.CreateNew) => OperatingSystem.IsWindows()
+        ? WindowsRights.Create(path, mode, FileShare.ReadWrite)
+        : new(path, new FileStreamOptions
         {
-            options.UnixCreateMode = Mode;
-        }
-
-        return new FileStream(path, options);
-    }
+            Mode = mode,
+            Access = FileAccess.ReadWrite,
+            Share = FileShare.ReadWrite,
+            UnixCreateMode = Mode,
+        });
 
     /// <summary>Creates a file that disappears when it is closed or the process ends.</summary>
     internal static FileStream CreateScratch(string directory)
@@ -33,7 +32,7 @@ internal static class PrivateFiles
         string path = Path.Combine(directory, $"scratch-{Guid.NewGuid():N}.tmp");
         if (OperatingSystem.IsWindows())
         {
-            return new(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.None, 0, FileOptions.DeleteOnClose);
+            return WindowsRights.Create(path, FileMode.CreateNew, FileShare.None, FileOptions.DeleteOnClose);
         }
 
         FileStream file = Create(path);
@@ -66,14 +65,65 @@ internal static class PrivateFiles
         }
     }
 
-    /// <summary>Returns a warning if every user can read a file. Access for its group is taken as intended.</summary>
-    internal static string? FindExposure(string file)
+    /// <summary>Takes from other users the files that an earlier release, a copy or a parent's rights left open. Access
+    /// for a file's group is taken as intended.</summary>
+    /// <param name="paths">Files and directories, which need not exist.</param>
+    /// <returns>A warning if that is refused, as for a file of another owner.</returns>
+    internal static string? Close(params ReadOnlySpan<string> paths)
+    {
+        string? warning = null;
+        foreach (string path in paths)
+        {
+            try
+            {
+                CloseOne(path);
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                warning ??= $"other users of this machine may read {path}, and its rights cannot be changed "
+                    + $"({error.Message}); let its owner run 'chmod o-rwx' on it";
+            }
+        }
+
+        return warning;
+    }
+
+    /// <summary>Closes the directory of a stored file if every user can read that file.</summary>
+    /// <inheritdoc cref="Close" path="/returns"/>
+    internal static string? CloseDirectoryOf(string file)
     {
         string directory = Path.GetDirectoryName(Path.GetFullPath(file))!;
-        return !OperatingSystem.IsWindows() && File.Exists(file)
-            && File.GetUnixFileMode(file).HasFlag(UnixFileMode.OtherRead)
-            && File.GetUnixFileMode(directory).HasFlag(UnixFileMode.OtherExecute)
-            ? $"other users of this machine may read the data in {directory}; run 'chmod o-rwx' on that directory"
-            : null;
+        bool isExposed = File.Exists(file) && (OperatingSystem.IsWindows()
+            ? WindowsRights.AdmitsAll(file, FileSystemRights.ReadData)
+            : File.GetUnixFileMode(file).HasFlag(UnixFileMode.OtherRead));
+
+        // The directory of a volume often belongs to root, and only its entries to the replica.
+        return isExposed && Close(directory) is not null ? Close(Directory.GetFileSystemEntries(directory)) : null;
+    }
+
+    private static void CloseOne(string path)
+    {
+        const UnixFileMode Others = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
+        if (!OperatingSystem.IsWindows())
+        {
+            if (Path.Exists(path) && File.GetUnixFileMode(path) is var mode && (mode & Others) != 0)
+            {
+                File.SetUnixFileMode(path, mode & ~Others);
+                if ((File.GetUnixFileMode(path) & Others) != 0)
+                {
+                    throw new IOException("the file system ignores modes");
+                }
+            }
+        }
+        else if (Directory.Exists(path))
+        {
+            var directory = new DirectoryInfo(path);
+            directory.SetAccessControl(WindowsRights.WithoutEveryone(directory.GetAccessControl()));
+        }
+        else if (File.Exists(path) && WindowsRights.AdmitsAll(path, FileSystemRights.ReadData))
+        {
+            var file = new FileInfo(path);
+            file.SetAccessControl(WindowsRights.WithoutEveryone(file.GetAccessControl()));
+        }
     }
 }

@@ -145,7 +145,7 @@ internal sealed class ShardStorage : IDisposable
                 + "directory, and restore the backup again");
         }
 
-        if (shard == 0 && PrivateFiles.FindExposure(Path.Combine(home, LogFormat.SuperblockFile)) is { } exposure)
+        if (PrivateFiles.CloseDirectoryOf(Path.Combine(home, LogFormat.SuperblockFile)) is { } exposure)
         {
             options.Report(LogEvent.DataExposed, $"disk: {exposure}");
         }

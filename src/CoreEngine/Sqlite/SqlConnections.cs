@@ -44,8 +44,8 @@ internal static partial class SqlConnections
         return connection;
     }
 
-    /// <summary>Checks SQLite's version, and makes a new database and its journals private.</summary>
-    /// <returns>A warning if other users can read an existing database.</returns>
+    /// <summary>Checks SQLite's version, and makes the database and its journals private.</summary>
+    /// <returns>A warning if other users can still read the database.</returns>
     internal static string? Prepare(DbConnection writer, bool isNew)
     {
         string version = writer.Column<string>("SELECT sqlite_version()")[0];
@@ -55,15 +55,16 @@ internal static partial class SqlConnections
         }
 
         string path = PathOf(writer);
-        foreach (string file in (string[])[path, $"{path}-wal", $"{path}-shm"])
+        string[] files = path is "" ? [] : [path, $"{path}-wal", $"{path}-shm"];
+        foreach (string file in files)
         {
-            if (isNew && path is not "" && File.Exists(file) && !OperatingSystem.IsWindows())
+            if (isNew && File.Exists(file) && !OperatingSystem.IsWindows())
             {
                 File.SetUnixFileMode(file, PrivateFiles.Mode);
             }
         }
 
-        return path is "" ? null : PrivateFiles.FindExposure(path);
+        return PrivateFiles.Close(files);
     }
 
     /// <returns>The full path of the database, or "" if it is not a file.</returns>

@@ -1,6 +1,8 @@
 using System;
 using System.IO;
+using System.Security.AccessControl;
 using System.Security.Cryptography;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.IO.Transport.Tls;
 
@@ -20,9 +22,12 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
     internal string? KeyWarning()
     {
         const UnixFileMode Open = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
-        return OperatingSystem.IsWindows() || !File.Exists(Key) || (File.GetUnixFileMode(Key) & Open) == 0
-            ? null
-            : $"the private key {Key} is accessible to other users, who could impersonate this replica; run chmod 600";
+        string? remedy = !File.Exists(Key) ? null
+            : !OperatingSystem.IsWindows() ? (File.GetUnixFileMode(Key) & Open) == 0 ? null : "chmod 600"
+            : WindowsRights.AdmitsAll(Key, FileSystemRights.ReadData) ? WindowsRights.RemedyFor(Key)
+            : null;
+        return remedy is null ? null
+            : $"the private key {Key} is accessible to other users, who could impersonate this replica; run {remedy}";
     }
 
     /// <summary>Undoes the effects of concatenating or pasting PEM files, which the parser would skip.</summary>

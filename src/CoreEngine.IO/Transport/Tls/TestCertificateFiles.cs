@@ -87,15 +87,9 @@ internal sealed class TestCertificateFiles(string directory)
     {
         string beside = path + ".new";
         File.Delete(beside);
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (isSecret && !OperatingSystem.IsWindows())
+        using (FileStream file = isSecret ? Ring.PrivateFiles.Create(beside) : new(beside, FileMode.CreateNew))
         {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        using (var writer = new StreamWriter(beside, System.Text.Encoding.ASCII, options))
-        {
-            writer.Write(text);
+            file.Write(System.Text.Encoding.ASCII.GetBytes(text));
         }
 
         File.Move(beside, path, overwrite: true);

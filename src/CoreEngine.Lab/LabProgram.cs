@@ -1,9 +1,11 @@
+using System;
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Demo.Bank;
+using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Cli;
 
@@ -26,7 +28,16 @@ internal static class LabProgram
         ReplayTraceCommand.Create(),
     };
 
-    internal static Task<int> Main(string[] arguments) => Program.RunAsync(Root, arguments);
+    internal static Task<int> Main(string[] arguments)
+    {
+        // Its clusters hold only test data. Their processes inherit the variable.
+        if (LocalUserRule.Obstacle is not null)
+        {
+            Environment.SetEnvironmentVariable(LocalUserRule.EnvironmentVariable, LocalUserRule.Development);
+        }
+
+        return Program.RunAsync(Root, arguments);
+    }
 
     /// <summary>Whether a command line needs this tool, and cannot run in <c>coreengine</c>.</summary>
     internal static bool IsNeededFor(string[] arguments) => arguments is ["run", ..]

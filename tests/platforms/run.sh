@@ -119,6 +119,27 @@ failed_flush() {
     echo "$platform: a failed flush stopped the replica"
 }
 
+unchecked_users() {
+    enter users
+    timeout 300 "${replica[@]}" write 1 3 "$port" >refused.log 2>&1 </dev/null || true
+    grep -q 'cannot tell which local user' refused.log || fail "replicas started without TLS outside development"
+    echo "$platform: replicas without TLS were refused outside development"
+}
+
+# Wine maps access control lists to modes, and back.
+private_files() {
+    local tool=(timeout 300 wine "$out/windows/tool/CoreEngine.Cli.exe")
+    [ -z "$(find data -mindepth 1 -maxdepth 1 -perm /077)" ] || fail "other users can enter a data directory"
+    chmod -R o+rX data
+    start write 1
+    await 1 backends $(($(count 1 backends) + 1))
+    crash 1
+    [ -z "$(find data -maxdepth 1 -name '* 1' -perm /007)" ] || fail "a replica left its directory open to others"
+    "${tool[@]}" keys --replicas 4 --dir keys >keys.log 2>&1 </dev/null || fail "creating keys"
+    [ "$(find keys -name '*.key' ! -perm /077 | wc -l)" -ge 4 ] || fail "other users can read a new key"
+    echo "$platform: data directories and keys are private"
+}
+
 # Arguments go to the tool's demonstration, which checks its own result.
 demo() {
     enter demo
@@ -158,8 +179,12 @@ case $platform in
         # The overrides keep Wine from offering to download Mono and Gecko.
         WINEDLLOVERRIDES='mscoree,mshtml=' wine winecfg -v win10 2>"$out/wine.log"
         replica=(wine "$out/windows/Replica.exe")
+        unchecked_users
+        export DOTNET_ENVIRONMENT=Development
         cluster plaintext FlushFileBuffers
+        private_files
         failed_flush
+        unset DOTNET_ENVIRONMENT
         demo --seconds 10
         demo --crdt
         demo --byzantine

@@ -183,8 +183,7 @@ internal sealed class GrpcClientStream : IClientStream
             if (cause is not null)
             {
                 throw new IOException(cause == LocalUserRule.Closed ? "the connection was closed at once"
-                    : $"the client left a connection without TLS, because {cause}. Run the client as the replica's "
-                        + "user, or set TransportSecurity, or TrustedNetwork if you trust every user of this machine");
+                    : $"the client left a connection without TLS, because {GrpcListener.ExplainUser(cause)}");
             }
         }
     }

@@ -118,6 +118,10 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
         });
     }
 
+    internal static string ExplainUser(string cause) =>
+        LocalUserRule.Explain(cause, "run the client as the replica's user")
+        + ", or set TransportSecurity, or TrustedNetwork if you trust every user of this machine";
+
     private static Denial? CheckUser(PortOptions options, ConnectionContext connection)
     {
         if (options is not { Credentials: null, IsTrusted: false }
@@ -126,8 +130,7 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
             return null;
         }
 
-        string text = $"refused a connection without TLS, because {cause}. Run the client as the replica's user, or "
-            + "set TransportSecurity, or TrustedNetwork if you trust every user of this machine";
+        string text = $"refused a connection without TLS, because {ExplainUser(cause)}";
         if (cause != LocalUserRule.Closed)
         {
             options.Refused(text);

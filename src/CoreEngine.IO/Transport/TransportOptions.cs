@@ -125,6 +125,12 @@ internal sealed record TransportOptions
             Require(dialable, $"peer {peer.Replica} has port 0; name the port on which it listens");
         }
 
+        if (this is { Peers.Count: > 0, Credentials: null, TrustedNetwork: false } && Ambient.Network is null
+            && LocalUserRule.Obstacle is { } cause)
+        {
+            throw new ArgumentException($"the replicas cannot connect without TLS, because {ExplainUser(cause)}");
+        }
+
         bool fits = Peers.Count < Limits.ReplicasMax;
         Require(fits, $"{Peers.Count} peers are too many; {Limits.ReplicasMax - 1} is the limit");
         Require(ControlQueueBytesMax >= Limits.FrameBytesMax, "ControlQueueBytesMax is below the size of one frame");
@@ -150,8 +156,7 @@ internal sealed record TransportOptions
         string? cause = Credentials is null && !TrustedNetwork
             ? LocalUserRule.Check(socket.LocalEndPoint, socket.RemoteEndPoint)
             : null;
-        detail = cause is null ? string.Empty : $" ({cause}; run all replicas as one user, or set TransportSecurity, "
-            + "or TrustedNetwork if you trust every user of this machine)";
+        detail = cause is null ? string.Empty : $" ({ExplainUser(cause)})";
         return cause switch
         {
             null => HelloRefusal.None,
@@ -159,6 +164,9 @@ internal sealed record TransportOptions
             _ => HelloRefusal.OtherUser,
         };
     }
+
+    private static string ExplainUser(string cause) => LocalUserRule.Explain(cause, "run all replicas as one user")
+        + ", or set TransportSecurity, or TrustedNetwork if you trust every user of this machine";
 
     private void RequireAllowed(EndPoint address, string what) =>
         Require(Allows(address), $"{what} is {address}, but {LoopbackRule.Explain(LoopbackCause)}");

@@ -24,6 +24,18 @@ public sealed class LocalUserTests
         Assert.Equal(HelloRefusal.None, accepted.Greet(RawPeer.GoodHello(1, 2, Lane.Control)).Verdict);
     }
 
+    [Theory]
+    [InlineData(null, null, false)]
+    [InlineData("Production", "Development", false)]
+    [InlineData("development", null, true)]
+    [InlineData(null, "Development", true)]
+    public void ASystemWithoutSocketOwners_AdmitsOnlyDuringDevelopment(string? dotnet, string? web, bool admits)
+    {
+        string? cause = LocalUserRule.FindObstacle(isLinux: false, name => name.StartsWith('D') ? dotnet : web);
+        Assert.Equal(admits, cause is null);
+        Assert.True(admits || LocalUserRule.Explain(cause!, "").EndsWith("=Development", StringComparison.Ordinal));
+    }
+
     [RootFact]
     public void Dialer_RefusesAnotherUserOnItsPeersPort()
     {

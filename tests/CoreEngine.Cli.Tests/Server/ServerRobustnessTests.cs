@@ -57,6 +57,12 @@ public sealed class ServerRobustnessTests
         Assert.Matches("^-OOM .* replica 2", Fill(wire));
         Assert.Equal(":1", wire.Call("DEL", "key0"));
         Assert.Equal("+OK", wire.Call("SET", "other", Large));
+
+        await UntilAsync(() => File.Exists(Path.Combine(cluster.Replicas[0].DataDirectory, "member-limits")));
+        await cluster.KillAsync();
+        await cluster.Replicas[0].StartAsync();
+        using var alone = new RespWire(cluster.Endpoints[0]);
+        Assert.Equal($"[maxmemory {2 << 20}]", alone.Call("CONFIG", "GET", "maxmemory"));
     }
 
     [Fact]

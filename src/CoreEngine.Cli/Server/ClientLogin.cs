@@ -3,6 +3,7 @@ using System.IO;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Sockets;
@@ -27,6 +28,12 @@ internal sealed class ClientLogin : IDisposable
     private Timer? _deadline;
     private volatile bool _isHandshaking;
     private int _failures;
+
+    /// <summary>The hash of the password that gave <see cref="Access"/>, if one did.</summary>
+    private byte[]? _hash;
+
+    /// <summary>The load of the files that did not list that password, at the last check.</summary>
+    private long? _unlistedIn;
 
     internal ClientLogin(LoopSocket socket, ServerState server)
     {
@@ -98,7 +105,7 @@ internal sealed class ClientLogin : IDisposable
     /// <summary>A client that has not logged in cannot send RESET, so it cannot extend its deadline.</summary>
     internal void Reset()
     {
-        (Access, Name) = (Anonymous, null);
+        (Access, Name, _hash) = (Anonymous, null, null);
         _deadline = Access == Access.None ? StartDeadline() : null;
     }
 
@@ -131,10 +138,12 @@ internal sealed class ClientLogin : IDisposable
                 : "ERR AUTH called without any password configured; see clientPasswordFile and adminPasswordFile");
         }
 
-        Access access = _server.Security.AccessOf(password);
+        byte[] hash = SHA256.HashData(password);
+        Access access = _server.Security.AccessOfHash(hash);
         if (user.SequenceEqual("default"u8) ? access != Access.None
             : user.SequenceEqual("admin"u8) && access == Access.Admin)
         {
+            (_hash, _unlistedIn) = (hash, null);
             Grant(access);
             return null;
         }
@@ -144,6 +153,21 @@ internal sealed class ClientLogin : IDisposable
         return "WRONGPASS invalid username-password pair or user is disabled.";
     }
 
+    /// <summary>Closes the connection if its password no longer gives its access.</summary>
+    /// <remarks>That takes two loads in a row, because one may have caught the file half written.</remarks>
+    internal void CheckPassword()
+    {
+        long load = _server.Security.Loads;
+        bool isUnlisted = _hash is not null && _server.Security.AccessOfHash(_hash) < Access;
+        if (isUnlisted && _unlistedIn < load)
+        {
+            _server.Log("revoked", "closed a connection, because its password is no longer in a readable file");
+            _socket.Abort();
+        }
+
+        _unlistedIn = isUnlisted ? _server.Security.Loads : null;
+    }
+
     private static string? CheckUser(Socket socket, ServerState server)
     {
         if (LocalUserRule.Check(socket.LocalEndPoint, socket.RemoteEndPoint) is not { } cause)
@@ -151,7 +175,8 @@ internal sealed class ClientLogin : IDisposable
             return null;
         }
 
-        string text = $"connection needs a password, because {cause}; connect as the server's user or root, or set "
+        string text = "connection needs a password, because "
+            + $"{LocalUserRule.Explain(cause, "connect as the server's user or root")}, or set "
             + "clientPasswordFile and adminPasswordFile, or remoteClientsInPlaintext if you trust every local user";
         if (cause != LocalUserRule.Closed)
         {

@@ -31,6 +31,7 @@ internal sealed class ClientSecurity
     private Passwords _accepted;
     private volatile SslStreamCertificateContext? _certificate;
     private volatile string? _refusal;
+    private long _loads;
     private long _loadedAtMs = Environment.TickCount64;
 
     /// <exception cref="BadInputException">A file is unusable.</exception>
@@ -63,6 +64,12 @@ internal sealed class ClientSecurity
     /// <summary>How long a connection may take for its TLS handshake and AUTH.</summary>
     internal TimeSpan LoginTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>Rises after each reload of the passwords.</summary>
+    internal long Loads => Interlocked.Read(ref _loads);
+
+    /// <summary>How often the passwords of open connections are checked.</summary>
+    internal TimeSpan RevocationPeriod { get; set; } = TimeSpan.FromSeconds(10);
+
     internal SslStreamCertificateContext? Certificate => _certificate;
 
     /// <summary>A file that was caught half written locks clients out, so a refused one is read again soon.</summary>
@@ -87,10 +94,11 @@ internal sealed class ClientSecurity
     internal Task RefreshAsync() => IsReloadDue ? Task.Run(Reload) : Task.CompletedTask;
 
     /// <summary>Compares hashes in constant time, which reveals neither the content nor the length.</summary>
-    internal Access AccessOf(ReadOnlySpan<byte> password)
+    internal Access AccessOf(ReadOnlySpan<byte> password) => AccessOfHash(SHA256.HashData(password));
+
+    internal Access AccessOfHash(byte[] hash)
     {
         Passwords loaded = _passwords;
-        byte[] hash = SHA256.HashData(password);
         return Contains(loaded.Admin, hash) ? Access.Admin : Contains(loaded.Client, hash) ? Access.Data : Access.None;
     }
 
@@ -118,6 +126,7 @@ internal sealed class ClientSecurity
                 try
                 {
                     ReloadPasswords();
+                    _ = Interlocked.Increment(ref _loads);
                     _certificate = LoadCertificate();
                 }
                 catch (BadInputException error)

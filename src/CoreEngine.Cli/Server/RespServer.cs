@@ -67,10 +67,12 @@ internal sealed class RespServer : IAsyncDisposable
         // No command waits for the level. It only keeps releases that would misread the log from opening it.
         state.Group.Runtime.Inbox.Post(
             () => state.Group.Runtime.Driver.RequestLevel(FeatureLevels.Releases), static _ => { });
+        var capacities = new PeerCapacities(state);
         _accepting = AcceptAsync();
         _ticking = Task.WhenAll(
             checks,
-            new PeerCapacities(state.Engine.Host, state.Group, state.Memory).RunAsync(_stopTicking.Token),
+            capacities.RunAsync(_stopTicking.Token),
+            CheckPasswordsAsync(_stopTicking.Token),
             ExpiryTicker.RunAsync(state, _stopTicking.Token),
             LockCommands.ExpireSessionsAsync(state, _stopTicking.Token));
     }
@@ -159,6 +161,17 @@ internal sealed class RespServer : IAsyncDisposable
         }
 
         Array.ForEach(sessions, action);
+    }
+
+    private async Task CheckPasswordsAsync(CancellationToken stop)
+    {
+        ClientSecurity security = _state.Security;
+        while (security.Anonymous != Access.Admin && !stop.IsCancellationRequested)
+        {
+            await security.RefreshAsync();
+            _loop.Post(_ => ForEachSession(static session => session.CheckPassword()), null);
+            await Task.Delay(security.RevocationPeriod, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     private async Task AcceptAsync()

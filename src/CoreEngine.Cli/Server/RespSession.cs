@@ -136,6 +136,9 @@ internal sealed class RespSession : IDisposable
     /// <summary>The writes that have waited through a pause of the process will be refused.</summary>
     internal void NoticePause() => _late.Notice();
 
+    /// <inheritdoc cref="ClientLogin.CheckPassword"/>
+    internal void CheckPassword() => _login.CheckPassword();
+
     /// <summary>Any thread: ends the session at once.</summary>
     internal void Abort() => _socket.Abort();
 
@@ -335,11 +338,13 @@ internal sealed class RespSession : IDisposable
 
     /// <param name="kind">Local if the command has been refused already.</param>
     private bool IsLateWrite(CommandKind kind, CommandEntry? entry, bool isLast) => kind != CommandKind.Local
-        && (_transaction.IsOpen ? entry!.Code == CommandCode.Exec && _transaction.IsReadyToWrite : entry!.IsWrite)
+        && (_transaction.IsOpen ? entry!.Code == CommandCode.Exec && _transaction.IsReadyToWrite
+            : entry!.IsWrite || entry.Code == CommandCode.Admin)
         && _late.Includes(isLast);
 
-    private string RefuseLate(CommandEntry entry) =>
-        entry.UsesDocument ? LateInput.Refusal : _connection.Refuse(LateInput.Refusal);
+    private string RefuseLate(CommandEntry entry) => entry.UsesDocument || entry.Code == CommandCode.Admin
+        ? LateInput.Refusal
+        : _connection.Refuse(LateInput.Refusal);
 
     /// <summary>Returns the error reply if the command cannot run, or else null.</summary>
     private ValueTask<string?> CheckAsync(CommandEntry? entry)

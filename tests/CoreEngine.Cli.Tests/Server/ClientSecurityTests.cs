@@ -94,6 +94,26 @@ public sealed class ClientSecurityTests : IDisposable
         Run(next, "GET a > 1");
     }
 
+    [Fact]
+    public async Task ARemovedPassword_LosesItsOpenConnections_AndOthersStay()
+    {
+        var security = new ClientSecurity(ReloadingAtOnce(Passwords), static _ => { });
+        security.RevocationPeriod = TimeSpan.FromMilliseconds(20);
+        await using ServedReplica replica = await ServedReplica.StartAsync(security: security);
+        using RespWire removed = replica.Connect(), kept = replica.Connect(), changed = replica.Connect();
+        Run(removed, "AUTH old > +OK");
+        Run(kept, "AUTH admin boss > +OK");
+        Run(changed, "AUTH old > +OK | AUTH user > +OK");
+
+        await File.WriteAllTextAsync(_files.Sub("next"), "user");
+        File.Move(_files.Sub("next"), _files.Sub("client"), overwrite: true);
+
+        Exception? error = Record.Exception(() => Assert.Equal("closed", removed.Read()));
+        Assert.True(error is null or IOException { Message: "the connection failed: ConnectionReset" }, $"{error}");
+        Run(kept, "PING > +PONG");
+        Run(changed, "SET a 1 > +OK");
+    }
+
     [Theory]
     [InlineData("#old\r\n user \r\n", "admin", "boss", true)]
     [InlineData("user # since May", "admin", "boss", false)]

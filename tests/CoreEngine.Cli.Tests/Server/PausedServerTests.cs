@@ -39,13 +39,13 @@ public sealed class PausedServerTests
         using var queued = new RespWire(server.Client);
         single.Send("SET", "k", "single");
         queued.Send("SET", "k", "queued");
-        stream.SendBytes("SET k stream\r\nC.INCR c\r\nMULTI\r\nDEL k\r\nEXEC\r\n"u8);
+        stream.SendBytes("SET k stream\r\nC.INCR c\r\nMULTI\r\nDEL k\r\nEXEC\r\nCE.ADMIN BACKUP\r\n"u8);
         await Task.Delay(Pause);
         stream.Send("PING");
         Assert.Equal(0, Posix.Send(server.Process.Id, Continue));
 
         Assert.Equal((Refused, Refused), (single.Read(), queued.Read()));
-        string[] expected = [Refused, Refused, "+OK", "+QUEUED", Refused, "+PONG"];
+        string[] expected = [Refused, Refused, "+OK", "+QUEUED", Refused, Refused, "+PONG"];
         Assert.Equal(expected, expected.Select(_ => stream.Read()).ToArray());
         await UntilAsync(() => single.Call("GET", "k") == "1");
         Assert.Equal(":2", stream.Call("C.INCR", "c"));

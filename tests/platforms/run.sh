@@ -126,17 +126,18 @@ unchecked_users() {
     echo "$platform: replicas without TLS were refused outside development"
 }
 
-# Wine maps access control lists to modes, and back.
+# Wine maps the rights of Everyone to those of other users, and back.
 private_files() {
     local tool=(timeout 300 wine "$out/windows/tool/CoreEngine.Cli.exe")
-    [ -z "$(find data -mindepth 1 -maxdepth 1 -perm /077)" ] || fail "other users can enter a data directory"
-    chmod -R o+rX data
+    [ -z "$(find data -mindepth 1 -maxdepth 1 -perm /007)" ] || fail "other users can enter a data directory"
+    # Wine adds the parent's rights even to a protected list, so the parent stays private.
+    chmod -R o+rX data/*1
     start write 1
     await 1 backends $(($(count 1 backends) + 1))
     crash 1
     [ -z "$(find data -maxdepth 1 -name '* 1' -perm /007)" ] || fail "a replica left its directory open to others"
     "${tool[@]}" keys --replicas 4 --dir keys >keys.log 2>&1 </dev/null || fail "creating keys"
-    [ "$(find keys -name '*.key' ! -perm /077 | wc -l)" -ge 4 ] || fail "other users can read a new key"
+    [ "$(find keys -name '*.key' ! -perm /007 | wc -l)" -ge 4 ] || fail "other users can read a new key"
     echo "$platform: data directories and keys are private"
 }
 

@@ -27,7 +27,7 @@ internal static class MigrationHashes
                 + "notices a migration that has moved. The items may be declared elsewhere."
         : items.Any(static it => NameOf(it) is null)
             ? "must name each migration, as in '[AddCurrency, MigrateEach(\"Accounts\", ToEuros)]', because the data "
-                + "records those names. Move each lambda into a method, and write each path as a literal."
+                + "records those names. Move any other expression into a member, and write each path as a literal."
         : items.GroupBy(NameOf).FirstOrDefault(static same => same.Any(it => !it.IsEquivalentTo(same.First(), false)))
             is { } repeated
             ? $"has different migrations with the name '{repeated.Key}'. The data records a name without its class, "

@@ -48,6 +48,9 @@ internal sealed class PeerOutbox(
     private bool _isSending;
     private bool _isSilent;
 
+    /// <summary>A loss that has yet to be reported, and how many batches must leave before that.</summary>
+    private (long AtMs, int Batches)? _loss;
+
     // Only the task that sends uses these.
     private readonly ArrayBufferWriter<byte> _request = new();
     private long _sequence;
@@ -58,7 +61,9 @@ internal sealed class PeerOutbox(
 
     internal uint Peer => peer;
 
-    /// <summary>Gets the time at which a dropped message was sent.</summary>
+    /// <summary>After a loss, gets the time up to which the peer's clients may have missed a message.</summary>
+    /// <remarks>It waits for the batches that were queued then. A client that reconnects before those arrive would get
+    /// old messages after its reload, and then the gap.</remarks>
     internal Action<long>? OnLoss { get; init; }
 
     internal bool IsSending => Volatile.Read(ref _isSending);
@@ -105,11 +110,11 @@ internal sealed class PeerOutbox(
             }
 
             isAwaited = !_isSilent && found is null;
+            _loss = found is null ? (Ambient.TickCount, _queue.Count) : _loss;
         }
 
         found?.SetResult(null);
         string problem = $"drops messages for replica {peer}, because {limit >> 20} MiB wait for it";
-        (found is null ? OnLoss : null)?.Invoke(Ambient.TickCount);
         monitor.Count("dropped");
         monitor.Warn(problem);
         return !isAwaited ? Task.CompletedTask : Task.FromException(new IOException(
@@ -164,13 +169,30 @@ internal sealed class PeerOutbox(
     {
         while (Next() is { } batch)
         {
-            Report(batch, await DeliverAsync(batch).ConfigureAwait(false));
+            CallResult result = await DeliverAsync(batch).ConfigureAwait(false);
+            Report(batch, result);
             lock (_gate)
             {
+                TrackLoss(batch, isDelivered: result.Status == CallStatus.Replied);
                 _bytes -= _queue.Dequeue().Bytes + (batch.Envelopes.Count * OverheadBytes);
             }
 
             _ = batch.TrySetResult();
+        }
+    }
+
+    private void TrackLoss(Batch batch, bool isDelivered)
+    {
+        if (!isDelivered && batch.SentAtMs is { } sentAtMs)
+        {
+            _loss = (long.Max(sentAtMs, _loss?.AtMs ?? sentAtMs), _queue.Count);
+        }
+
+        if (_loss is (long atMs, int batches))
+        {
+            atMs = isDelivered && batch.SentAtMs is not null ? Ambient.TickCount : atMs;
+            _loss = batches > 1 ? (atMs, batches - 1) : null;
+            (_loss is null ? OnLoss : null)?.Invoke(atMs);
         }
     }
 
@@ -266,11 +288,6 @@ internal sealed class PeerOutbox(
         if (batch.Messages > 0)
         {
             monitor.Count(isDelivered ? "sent" : "dropped", batch.Messages);
-        }
-
-        if (!isDelivered && batch.SentAtMs is { } sentAtMs)
-        {
-            OnLoss?.Invoke(sentAtMs);
         }
 
         if (!isDelivered && batch.Envelopes.Count > 0)

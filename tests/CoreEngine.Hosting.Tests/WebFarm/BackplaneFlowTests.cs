@@ -244,6 +244,36 @@ public sealed class BackplaneFlowTests
     }
 
     [SimulatedFact]
+    public async Task A_loss_is_reported_only_after_the_backlog_and_covers_its_delivery()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        var thawed = new TaskCompletionSource();
+        (List<long> reported, long deliveredAt) = ([], 0);
+        var outbox = new PeerOutbox(2, 1, CallAsync, farm.Hosts[1].GetRequiredService<Backplane>().Monitor)
+        {
+            OnLoss = reported.Add,
+        };
+        await outbox.SendAsync([new byte[1]]);
+        for (int i = 0; i < 400; i++)
+        {
+            await outbox.SendAsync([new byte[100_000]]);
+        }
+
+        Assert.Empty(reported);
+        thawed.SetResult();
+        await UntilAsync(() => !outbox.IsSending);
+        Assert.Equal([deliveredAt], reported);
+
+        async Task<CallResult> CallAsync(ReadOnlyMemory<byte> batch)
+        {
+            await thawed.Task;
+            await Ambient.Delay(10);
+            deliveredAt = Ambient.TickCount;
+            return new() { Status = CallStatus.Replied };
+        }
+    }
+
+    [SimulatedFact]
     public async Task A_broken_connection_neither_loses_nor_repeats_a_batch()
     {
         await using Instances farm = await Instances.StartAsync(2);

@@ -204,12 +204,15 @@ internal sealed class ResultVote(
         {
             if (VoteCount.OutcomeIn(deciding, index).IsRejection && !outcomes.Computed(index).IsRejection)
             {
-                held.Failed[index] = _count.IsIsolated(index, Self) && HasDispute() ? Disputed : FailedElsewhere;
+                held.Failed[index] = _count.IsIsolated(index, Self) ? ReasonFor(index) : FailedElsewhere;
             }
         }
 
         return Ruling.Repeat;
     }
+
+    private string ReasonFor(ulong index) =>
+        HasDispute() || _count.HasOtherSuccess(index, Self) ? Disputed : FailedElsewhere;
 
     /// <summary>Another member has voted for a success that differs from this replica's.</summary>
     private bool HasDispute() =>
@@ -343,7 +346,7 @@ internal sealed class ResultVote(
 
     private Ruling FailDisputed(HeldTransaction held)
     {
-        string reason = HasDispute() ? Disputed : FailedElsewhere;
+        string reason = ReasonFor(_open);
         _group.Report(LogEvent.CommandFailed, $"{Describe(held, _open)} is rejected: {reason}");
         held.Failed[_open] = reason;
         for (ulong index = _open + 1; index <= held.Last; index++)

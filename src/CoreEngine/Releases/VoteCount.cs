@@ -125,6 +125,12 @@ internal sealed class VoteCount(Func<ulong, CommandOutcome> own, bool trustsPeer
         return isOpposed;
     }
 
+    /// <summary>Whether a command has succeeded with another result on another member, even before an earlier
+    /// command was rejected. That member may have failed both at once, and then votes for no other success.</summary>
+    internal bool HasOtherSuccess(ulong index, uint self) => _votes.Exists(it => it.Entry.Replica != self
+        && OutcomeIn(it.Entry, index) is { IsRejection: false } theirs
+        && theirs != default && (!theirs.HasEntryOf(own(index)) || theirs.DiffersFrom(own(index))));
+
     /// <summary>After an outcome that is not the group's, a vote's others were computed on a wrong state.</summary>
     private bool AgreesBefore(int position, ulong index)
     {

@@ -1,8 +1,10 @@
 using System;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Net.Http;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -15,6 +17,10 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
     private const int SignalTerminate = 15;
 
     private readonly ConcurrentDictionary<uint, ChildProcess> _running = [];
+
+    /// <summary>Those that nobody is ending. A step may check them while another step ends a process.</summary>
+    private readonly HashSet<uint> _expected = [];
+    private readonly Lock _lock = new();
 
     internal abstract HttpClient Http { get; }
 
@@ -34,6 +40,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
 
     internal void Kill(params uint[] replicas)
     {
+        ExpectExit(replicas);
         Array.ForEach(replicas, replica => _running[replica].Kill());
         foreach (uint replica in replicas)
         {
@@ -44,6 +51,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
 
     internal async Task StopAsync(uint replica)
     {
+        ExpectExit(replica);
         Signal(replica, SignalTerminate);
         int code = await _running[replica].WaitAsync().WaitAsync(TimeSpan.FromMinutes(1));
         if (code != 0)
@@ -72,9 +80,13 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
 
     internal void RequireRunning()
     {
-        if (_running.Values.Any(static process => process.HasExited))
+        lock (_lock)
         {
-            throw new ClusterException($"a replica exited unexpectedly{Logs}");
+            if (_expected.Where(replica => _running[replica].HasExited).ToArray() is [uint exited, ..])
+            {
+                throw new ClusterException(
+                    $"replica {exited} exited unexpectedly with code {_running[exited].Process.ExitCode}{Logs}");
+            }
         }
     }
 
@@ -91,9 +103,21 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
     {
         through = [.. through, $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(program)}"];
         _running[replica] = ToolProcess.Spawn([], LogFile(replica), static _ => { }, through, program);
+        lock (_lock)
+        {
+            _ = _expected.Add(replica);
+        }
     }
 
     protected string Disk(uint replica) => scratch.Sub($"disk-{replica}");
 
     protected string LogFile(uint replica) => scratch.Sub($"{replica}.log");
+
+    private void ExpectExit(params uint[] replicas)
+    {
+        lock (_lock)
+        {
+            _expected.ExceptWith(replicas);
+        }
+    }
 }

@@ -54,6 +54,10 @@ public sealed class SessionTests
             _ = await TextAsync(i < 3 ? replica : client, "/plain");
         }
 
+        // The cache needs no write for this renewal, whose idle timeout ends within the entry's deadline.
+        await Ambient.Delay(TimeSpan.FromSeconds(5.5));
+        _ = await TextAsync(client, "/plain");
+
         // This request is too soon after the last one for a renewal of its own.
         await Ambient.Delay(TimeSpan.FromSeconds(2.5));
         _ = await TextAsync(client, "/plain");

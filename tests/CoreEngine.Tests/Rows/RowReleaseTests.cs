@@ -215,8 +215,9 @@ public sealed class RowReleaseTests
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
         _ = (await (await OpenAsync(cluster, new Plans.Doubled())).AddAsync(5)).EnsureSuccess();
-        Assert.Equal(6, (await (await OpenAsync(cluster, new Plans.EditedAndAppended())).SumAsync()).Value);
-        await Ambient.Delay(TimeSpan.FromSeconds(10));
+        var withdrawn = new Plans.EditedAndAppended();
+        Assert.Equal(6, (await (await OpenAsync(cluster, withdrawn)).SumAsync()).Value);
+        await UntilAsync(() => !withdrawn.RowState!.NeedsAmendment);
 
         Assert.Equal(10, (await (await OpenAsync(cluster, new Plans.Reconsidered())).SumAsync()).Value);
     }

@@ -21,9 +21,13 @@ public sealed class ReleaseSimulationTests
     [Trait("Category", "Slow")]
     public void RandomDeployments_KeepTheReplicasEqual() => AssertPasses(first: 1, seeds: 16);
 
-    [Fact]
+    // In batches, because the runner takes a test that runs for 40 minutes to be hung.
+    public static TheoryData<int> Batches => [.. Enumerable.Range(0, 10).Select(static batch => 1000 + (batch * 100))];
+
+    [Theory]
+    [MemberData(nameof(Batches))]
     [Trait("Category", "Long")]
-    public void ManyRandomDeployments_KeepTheReplicasEqual() => AssertPasses(first: 1000, seeds: 1000);
+    public void ManyRandomDeployments_KeepTheReplicasEqual(int first) => AssertPasses(first, seeds: 100);
 
     [Theory]
     [InlineData(1UL)]

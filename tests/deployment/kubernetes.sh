@@ -72,7 +72,7 @@ roll_out() {
     local before
     before=$(identities -l app=orders | xargs -n 1)
     sed -n '/^### Roll out/,/^)/p' "$root/docs/operations/systemd-and-kubernetes.md" | sed '1,/^```sh/d' >rollout.sh
-    timeout 5m sh rollout.sh >>rollout.log 2>&1 || fail "the rollout did not finish"
+    timeout "$((100 * $(wc -l <<<"$before")))" sh rollout.sh >>rollout.log 2>&1 || fail "the rollout did not finish"
     ! identities -l app=orders | grep -F "$before" || fail "the rollout left a pod out"
 }
 

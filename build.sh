@@ -321,15 +321,21 @@ crdt_peers() {
     exec "$root/bench/CoreEngine.CrdtBench/bin/$configuration/$framework/CoreEngine.CrdtBench" "$@"
 }
 
-# A peer that cannot be installed is reported in its rows. Redis is conda-forge's if possible, because Debian's is old.
-want_width_peers() {
-    local version=2.2.16 redis=$root/out/redis
-    local garnet=$root/out/tools/garnet-$version
+# Redis is conda-forge's if possible, because Debian's is old.
+want_redis_peer() {
+    local redis=$root/out/redis
     if [ ! -x "$redis/bin/redis-server" ] && command -v micromamba >/dev/null 2>&1; then
         micromamba create -q -y -p "$redis" -c conda-forge redis-server >&2 || say "build.sh: using Debian's Redis"
     fi
-    export PATH=$redis/bin:$garnet:$PATH
-    want "RESP cannot be measured" redis-server:redis-server redis-benchmark:redis-tools
+    export PATH=$redis/bin:$PATH
+    want "Redis cannot be measured" redis-server:redis-server redis-benchmark:redis-tools
+}
+
+# A peer that cannot be installed is reported in its rows.
+want_width_peers() {
+    local version=2.2.16
+    local garnet=$root/out/tools/garnet-$version
+    export PATH=$garnet:$PATH
     [ -x "$garnet/garnet-server" ] || dotnet tool install garnet-server --version "$version" --tool-path "$garnet" >&2 \
         || say "build.sh: Garnet could not be installed"
     compile bench/CoreEngine.Orleans --no-dependencies || say "build.sh: the Orleans peer does not build"
@@ -393,8 +399,7 @@ main() {
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             [ "${1:-}" != manual ] || exec "$root/bench/manual.sh"
             [ "${1:-}" != regions ] || regions "${@:2}"
-            [[ ! ${1:-} =~ ^(cache|clients|cost|farm)$ ]] \
-                || want "Redis cannot be measured" redis-server:redis-server
+            [[ ! ${1:-} =~ ^(cache|clients|cost|farm|width)$ ]] || want_redis_peer
             # It starts a client with the packages' precompiled assemblies.
             [ "${1:-}" != clients ] || pack >/dev/null
             [ "${1:-}" != cost ] || RUNLEVEL=1 want "etcd cannot be measured" etcd:etcd-server

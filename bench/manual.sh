@@ -16,7 +16,9 @@ run bench/peers.sh --seconds 2 --payloads 256 --outstanding 1 16 256 --plot arti
 while read -ra arguments; do
     run ./build.sh bench "${arguments[@]}"
 done <<'COMMANDS'
-width
+width --rows ^(set|get)/resp/256B(-1-connection|-pipelined)?$ ^(mget|incr|mixed)/resp/ orleans
+width --rows ^transfer ^command/embedded/(10kB$|100-records) ^query/embedded/(1-|1k|write) ^live/embedded/5k
+width --rows ^growth ^alarm ^feed/embedded/10-c ^outbox/embedded/9k-effects$ ^proof/embedded/256B-1
 cost --rows server
 cost --rows hosts
 cost --rows sizes --seconds 15

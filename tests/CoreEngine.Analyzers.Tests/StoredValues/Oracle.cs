@@ -107,7 +107,7 @@ internal sealed class Oracle(Release before, Release after, Route route)
 
         foreach (Value? item in sent.All)
         {
-            int at = sent.Type.IsOrdered && type.IsOrdered ? 0 : int.Max(0, rest.FindIndex(it => Matches(item, it)));
+            int at = sent.Type.IsOrdered && type.IsOrdered ? 0 : Find(item);
             if (Compare(item, type.Item, rest[at]) is { } difference)
             {
                 return $"[]{difference}";
@@ -118,9 +118,13 @@ internal sealed class Oracle(Release before, Release after, Route route)
 
         return null;
 
-        bool Matches(Value? item, object? other) => (type.IsMap && item is Pair entry
-            ? Compare(entry.First, type.Key!, Read(other!, "Key"))
-            : Compare(item, type.Item, other)) is null;
+        // A key that is read as another type matches every key, so the whole entry is tried first.
+        int Find(Value? item) => rest.FindIndex(it => Compare(item, type.Item, it) is null) is >= 0 and var whole
+            ? whole
+            : int.Max(0, rest.FindIndex(it => HasKeyOf(item, it)));
+
+        bool HasKeyOf(Value? item, object? other) =>
+            type.IsMap && item is Pair entry && Compare(entry.First, type.Key!, Read(other!, "Key")) is null;
     }
 
     private string? CompareFields(Instance sent, Declaration type, object got)

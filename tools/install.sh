@@ -179,9 +179,9 @@ need_postgres() {
 need_mariadb() {
     [ -z "${COREENGINE_MARIADB:-}" ] || return 0
     local files=$root/out/mariadb package libraries
-    local packages=(mariadb-server-core mariadb-server mariadb-client-core mariadb-client)
+    local packages=(mariadb-server-core mariadb-server mariadb-client-core mariadb-client galera-4)
     export COREENGINE_MARIADB=$files/usr
-    if [ ! -e "$files/unpacked" ]; then
+    if [ ! -e "$files/unpacked" ] || [ ! -e "$files/usr/lib/galera" ]; then
         mkdir -p "$files"
         (cd "$files" && { apt-get -qq download "${packages[@]}" \
             || { apt update && apt-get -qq download "${packages[@]}"; }; }) \

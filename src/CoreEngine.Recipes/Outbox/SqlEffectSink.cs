@@ -93,10 +93,11 @@ public sealed class SqlEffectSink : IEffectSink
                 await OpenAsync(connection, cancellationToken).ConfigureAwait(false);
                 DbTransaction transaction = await connection
                     .BeginTransactionAsync(IsolationLevel.ReadCommitted, cancellationToken).ConfigureAwait(false);
-                var guard = new RollbackGuard(connection, cancellationToken);
-                await using (guard.ConfigureAwait(false))
+                var guard = new TransactionGuard(connection, transaction, cancellationToken);
                 await using (transaction.ConfigureAwait(false))
+                await using (guard.ConfigureAwait(false))
                 {
+                    await guard.BeginAsync().ConfigureAwait(false);
                     DeliveryResult result = await TransactAsync(batch, database, transaction, guard, cancellationToken)
                         .ConfigureAwait(false);
                     return result with { Database = database };
@@ -156,7 +157,7 @@ public sealed class SqlEffectSink : IEffectSink
     }
 
     private async Task<DeliveryResult> TransactAsync(
-        EffectBatch batch, string database, DbTransaction transaction, RollbackGuard guard,
+        EffectBatch batch, string database, DbTransaction transaction, TransactionGuard guard,
         CancellationToken cancellationToken)
     {
         var tables = new SinkTables(transaction, _source.ToString(), cancellationToken);
@@ -201,7 +202,6 @@ public sealed class SqlEffectSink : IEffectSink
 
         row = row with { Fence = fence };
         List<FreshEffects> fresh = await Deduplication.FindAsync(tables, row, batch).ConfigureAwait(false);
-        await guard.BeginAsync(transaction).ConfigureAwait(false);
         return await ApplyAsync(batch, fresh, tables, row, guard, cancellationToken).ConfigureAwait(false);
     }
 
@@ -229,7 +229,7 @@ public sealed class SqlEffectSink : IEffectSink
     }
 
     private async Task<DeliveryResult> ApplyAsync(
-        EffectBatch batch, List<FreshEffects> fresh, SinkTables tables, SourceRow row, RollbackGuard guard,
+        EffectBatch batch, List<FreshEffects> fresh, SinkTables tables, SourceRow row, TransactionGuard guard,
         CancellationToken cancellationToken)
     {
         DbConnection connection = tables.Transaction.Connection!;
@@ -246,8 +246,7 @@ public sealed class SqlEffectSink : IEffectSink
             current = null;
             row = await Deduplication.MarkAsync(fresh, row, batch.Horizon).ConfigureAwait(false);
             await tables.UpdateSourceAsync(row).ConfigureAwait(false);
-            await guard.VerifyAsync(tables.Transaction).ConfigureAwait(false);
-            await tables.Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+            await guard.CommitAsync().ConfigureAwait(false);
             return DeliveryResult.Applied with { SinkCount = row.Applied };
         }
         catch (Exception error)

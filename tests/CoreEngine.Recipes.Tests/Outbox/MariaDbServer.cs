@@ -19,7 +19,8 @@ public sealed class MariaDbTheoryAttribute : TheoryAttribute
 
 /// <summary>A private MariaDB server in a temporary directory, on a free loopback port. The user "owner" may do
 /// anything in the database "shop", and "clerk" may only change its rows.</summary>
-internal sealed class MariaDbServer : IAsyncDisposable
+/// <param name="isGalera">Makes it a Galera cluster of one node.</param>
+internal sealed class MariaDbServer(bool isGalera = false) : IAsyncDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("coreengine-mariadb-").FullName;
     private readonly string _password = RandomNumberGenerator.GetHexString(32);
@@ -48,6 +49,7 @@ internal sealed class MariaDbServer : IAsyncDisposable
         [
             $"{Prefix}/sbin/mariadbd", .. common, $"--user={Environment.UserName}", "--bind-address=127.0.0.1",
             $"--port={_port}", $"--socket={_directory}/socket", $"--init-file={script}",
+            .. isGalera ? GaleraOptions(FreePorts.Find(1)[0]) : [],
         ];
         _process = ChildProcess.Spawn(command, new() { OnError = static _ => { } });
         await UntilAsync(async () =>
@@ -82,4 +84,11 @@ internal sealed class MariaDbServer : IAsyncDisposable
 
         Directory.Delete(_directory, recursive: true);
     }
+
+    private static string[] GaleraOptions(int port) =>
+    [
+        "--wsrep-on", $"--wsrep-provider={Prefix}/lib/galera/libgalera_smm.so", "--wsrep-cluster-address=gcomm://",
+        "--binlog-format=row", "--wsrep-node-address=127.0.0.1",
+        $"--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:{port};gcache.size=8M",
+    ];
 }

@@ -1,4 +1,6 @@
+using System;
 using System.Data.Common;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Outbox;
@@ -11,52 +13,68 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 [Trait("Category", "MariaDB")]
 public class MariaDbSinkTests
 {
-    /// <summary>The server ends the transaction unknown to the driver: a deadlock rolls it back, and DDL commits it.
-    /// </summary>
+    /// <summary>An implicit commit would keep the batch's first effect, which the failure then repeats.</summary>
+    [MariaDbTheory]
+    [InlineData("CREATE TABLE other (n INT)")]
+    [InlineData("TRUNCATE locks")]
+    [InlineData("COMMIT")]
+    public async Task A_handler_cannot_commit_a_part_of_its_batch(string statement)
+    {
+        await using var server = new MariaDbServer();
+        Exception? refusal = null;
+
+        await DeliverAsync(server, async own =>
+        {
+            refusal = await Record.ExceptionAsync(() => RunAsync(own, statement));
+            throw new TimeoutException();
+        });
+
+        Assert.Equal("XAE07", Assert.IsAssignableFrom<DbException>(refusal).SqlState);
+    }
+
     [MariaDbTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Effects_are_applied_once_if_a_handler_outlives_its_transaction(bool commits)
+    public async Task Effects_are_applied_once_if_a_handler_swallows_a_deadlock(bool isGalera)
     {
-        await using var server = new MariaDbServer();
-        await server.StartAsync();
-        _ = await server.ExecuteAsync("CREATE TABLE mail (id SERIAL, text TEXT, fence BIGINT)");
-        var log = new LocalLog();
-        (DbTransaction? previous, bool hasEnded) = (null, false);
-        var sink = new SqlEffectSink(log.Source.Cluster, 1, () => server.Connect("owner"), async (effect, own, token) =>
+        await using var server = new MariaDbServer(isGalera);
+        Exception? deadlock = null;
+
+        await DeliverAsync(server, async own =>
         {
-            if (own == previous && !hasEnded)
-            {
-                hasEnded = true;
-                await using DbCommand end = own.Connection!.CreateCommand();
-                end.Transaction = own;
-                end.CommandText = "ROLLBACK";
-                if (commits)
-                {
-                    end.CommandText = "CREATE TABLE other (n INT)";
-                }
-
-                _ = await end.ExecuteNonQueryAsync(token);
-            }
-
-            previous = own;
-            await MailDatabase.InsertAsync(effect, own, token);
+            // The server rolls back the transaction that has changed fewer rows.
+            await using DbConnection other = server.Connect("owner");
+            await other.OpenAsync();
+            await using DbTransaction rival = await other.BeginTransactionAsync();
+            await RunAsync(rival, "INSERT INTO locks SELECT seq FROM seq_1_to_1000");
+            await RunAsync(own, "INSERT INTO locks VALUES (0)");
+            Task waiting = RunAsync(rival, "INSERT INTO locks VALUES (0)");
+            deadlock = await Record.ExceptionAsync(() => RunAsync(own, "INSERT INTO locks VALUES (1)"));
+            await waiting;
         });
-        string[] texts = [.. Enumerable.Range(0, 20).Select(i => $"a{i}")];
-        log.TakeOver();
-        log.Emit(texts);
-        await log.LeadUntilAsync(sink, Fast);
 
-        Assert.True(hasEnded);
-        Assert.Equal(
-            string.Join(',', texts), await server.ExecuteAsync("SELECT group_concat(text ORDER BY id) FROM mail"));
+        Assert.Equal("40001", Assert.IsAssignableFrom<DbException>(deadlock).SqlState);
+    }
+
+    /// <summary>The server ends the transaction unknown to the driver: a deadlock rolls it back, and DDL commits it.
+    /// </summary>
+    [MariaDbTheory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public async Task Effects_are_applied_once_if_a_handler_outlives_its_transaction(bool commits, bool isGalera)
+    {
+        await using var server = new MariaDbServer(isGalera);
+
+        await DeliverAsync(server, own => RunAsync(own, commits ? "CREATE TABLE other (n INT)" : "ROLLBACK"));
     }
 
     [MariaDbTheory]
     [InlineData(20)]
     public async Task An_implicit_commit_does_not_mark_later_effects_as_applied(int count)
     {
-        await using var server = new MariaDbServer();
+        await using var server = new MariaDbServer(isGalera: true);
         await server.StartAsync();
         var log = new LocalLog();
         bool hasTable = false;
@@ -69,7 +87,7 @@ public class MariaDbSinkTests
                 create.Transaction = own;
                 create.CommandText = "CREATE TABLE mail (id SERIAL, text TEXT, fence BIGINT)";
                 _ = await create.ExecuteNonQueryAsync(token);
-                throw new System.TimeoutException();
+                throw new TimeoutException();
             }
 
             await MailDatabase.InsertAsync(effect, own, token);
@@ -111,5 +129,42 @@ public class MariaDbSinkTests
             string.Join(',', texts.OrderBy(text => text[0])),
             await server.ExecuteAsync("SELECT group_concat(text ORDER BY left(text, 1), id) FROM mail"));
         Assert.Equal(0UL, log.Backlog.Read((_, history) => history.Rewinds));
+    }
+
+    /// <summary>Checks that 20 effects are applied once, although one of them is disturbed inside its batch.</summary>
+    private static async Task DeliverAsync(MariaDbServer server, Func<DbTransaction, Task> disturb)
+    {
+        await server.StartAsync();
+        _ = await server.ExecuteAsync("CREATE TABLE mail (id SERIAL, text TEXT, fence BIGINT)");
+        _ = await server.ExecuteAsync("CREATE TABLE locks (id INT PRIMARY KEY)");
+        var log = new LocalLog();
+        (DbTransaction? previous, bool isDisturbed) = (null, false);
+        var sink = new SqlEffectSink(log.Source.Cluster, 1, () => server.Connect("owner"), async (effect, own, token) =>
+        {
+            if (own == previous && !isDisturbed)
+            {
+                isDisturbed = true;
+                await disturb(own);
+            }
+
+            previous = own;
+            await MailDatabase.InsertAsync(effect, own, token);
+        });
+        string[] texts = [.. Enumerable.Range(0, 20).Select(i => $"a{i}")];
+        log.TakeOver();
+        log.Emit(texts);
+        await log.LeadUntilAsync(sink, Fast);
+
+        Assert.True(isDisturbed);
+        Assert.Equal(
+            string.Join(',', texts), await server.ExecuteAsync("SELECT group_concat(text ORDER BY id) FROM mail"));
+    }
+
+    [SuppressMessage("Security", "CA2100", Justification = "the tests' own SQL")]
+    private static async Task RunAsync(DbTransaction transaction, string sql)
+    {
+        await using DbCommand command = transaction.Connection!.CreateCommand();
+        (command.Transaction, command.CommandText) = (transaction, sql);
+        _ = await command.ExecuteNonQueryAsync();
     }
 }

@@ -11,8 +11,11 @@ internal static class TransactionRules
 {
     internal static IEnumerable<Finding> Check(CommandCode code) => CheckCommands(code)
         .Concat(code.Machine.Queries.SelectMany(query => CheckQuery(code.Project, code.Project.BodyOf(query))))
-        .Concat(IdentityRules.FindCaptures(code).Select(static it => new Finding(
-            Rules.StaleCapture, it.Operation.Syntax.GetLocation(), it.Operation.Text(), it.Owner.Label())));
+        .Concat(IdentityRules.FindCaptures(code).Select(it => new Finding(
+            Rules.StaleCapture, it.Operation.Syntax.GetLocation(), it.Operation.Text(), it.Owner.Label())
+        {
+            IsCertain = CommandsChange(((IAssignmentOperation)it.Operation).Value, code),
+        }));
 
     /// <summary>A method that commands share may change a table only for them, so a call of it is no error.</summary>
     internal static IEnumerable<Finding> CheckQuery(Project project, IOperation? query)
@@ -41,9 +44,26 @@ internal static class TransactionRules
             if (changes.Own(step).FirstOrDefault(origin => CommandRules.IsOutsideState(origin, code)) is { } outside
                 && !FillsCache(step))
             {
-                yield return new(Rules.OutsideTransaction, step.Syntax.GetLocation(), outside.Name, owner.Label());
+                yield return new(Rules.OutsideTransaction, step.Syntax.GetLocation(), outside.Name, owner.Label())
+                {
+                    IsCertain = code.Machine.Queries.Select(code.Project.BodyOf)
+                        .Any(query => Uses(query, outside, code.Project, [])),
+                };
             }
         }
+    }
+
+    /// <summary>A query that uses what only the leader has changed answers differently on each replica.</summary>
+    private static bool Uses(IOperation? body, ISymbol member, Project project, HashSet<IOperation> seen) =>
+        body is not null && seen.Add(body) && body.DescendantsAndSelf().Any(step =>
+            member.Is(step.Symbol()) || Uses(project.CodeOf(step), member, project, seen));
+
+    /// <summary>Whether a command changes a stored field that the value mentions.</summary>
+    private static bool CommandsChange(IOperation value, CommandCode code)
+    {
+        var changes = new Changes(code.Project);
+        return code.Steps.SelectMany(step => changes.Own(step.Operation)).Where(Machine.IsStateProperty)
+            .Any(field => value.UsesOf(field).Any(static use => !use.Type.IsTable()));
     }
 
     /// <summary>Recognizes <c>GetOrAdd</c>, and an item that is stored after a search for its value.</summary>

@@ -21,7 +21,7 @@ namespace CoreEngine.Analyzers.Tests;
 
 public class AnalyzerTests
 {
-    private const string Referenced = @"^(System|CoreEngine|DistributedLock|Microsoft\.Extensions)";
+    private const string Referenced = @"^(System|CoreEngine|DistributedLock|Microsoft\.(Extensions|AspNetCore\.Http))";
 
     internal static readonly CSharpCompilation Prelude = CSharpCompilation.Create(
         "Cases",
@@ -49,6 +49,7 @@ public class AnalyzerTests
     [InlineData("Discards")]
     [InlineData("Transactions")]
     [InlineData("Tables")]
+    [InlineData("Responses")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")
     {
         string source = Read($"{name}.txt");
@@ -73,6 +74,23 @@ public class AnalyzerTests
         Assert.Equal(["CE1001", "CE1002", "CE1003", "CE1004", "CE1005"], found.Select(it => it.Id).Distinct().Order());
     }
 
+    [Fact]
+    public async Task A_project_that_configures_its_json_may_return_fields_and_subclasses() => Assert.Empty(
+        await AnalyzeAsync($"{Read("Responses.txt")} enum Settings {{ IncludeFields, PolymorphismOptions }}", ""));
+
+    [Fact]
+    public async Task Migrations_in_an_initializer_are_no_state() => Assert.Empty(await AnalyzeAsync(
+        """
+        using System.Text.Json.Nodes;
+        [Replicated] partial class Till
+        {
+            protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations { get; } = [Keep];
+            [Command] public void Pay() { }
+            static JsonNode? Keep(JsonNode? old) => old;
+        }
+        """,
+        ""));
+
     /// <summary>An editor runs the analyzer on code that is being typed.</summary>
     [Theory]
     [InlineData("Changes")]
@@ -87,6 +105,7 @@ public class AnalyzerTests
     [InlineData("Discards")]
     [InlineData("Transactions")]
     [InlineData("Tables")]
+    [InlineData("Responses")]
     public async Task Code_that_does_not_compile_fails_no_check(string name)
     {
         var random = new Random(1);
@@ -101,7 +120,7 @@ public class AnalyzerTests
         IEnumerable<string> ids = new StateMachineAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id);
         string manual = Read("docs/reference/warnings.md");
         Assert.Equal(
-            [.. ids, "CE1020", "CE1021", "CE1022", "CE1023"],
+            [.. ids, "CE1020", "CE1021", "CE1022", "CE1023", "CE1024"],
             Regex.Matches(manual, @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
         Assert.Equal(ids, Regex.Matches(Read("CoreEngine.targets"), @"CE\d+").Select(static id => id.Value));
     }
@@ -164,7 +183,10 @@ public class AnalyzerTests
         Compilation compilation = Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source)), out var refused);
         var all = await compilation
             .WithAnalyzers(
-                [new StateMachineAnalyzer(), new DiscardAnalyzer(), new StoredTypeAnalyzer(), new CollectionAnalyzer()],
+                [
+                    new StateMachineAnalyzer(), new DiscardAnalyzer(), new StoredTypeAnalyzer(),
+                    new CollectionAnalyzer(), new ResponseAnalyzer(),
+                ],
                 new AnalyzerOptions([], new Settings(setting)))
             .GetAllDiagnosticsAsync();
         string errors =

@@ -41,7 +41,7 @@ internal sealed class StoredField
             : Field.Type;
 
     internal bool IsStored => !(Field.IsMarked("NotStored") || Declared.IsMarked("NotStored")
-        || Parameter.IsMarked("NotStored"));
+        || Parameter.IsMarked("NotStored") || Declared is { IsOverride: true, Name: "StateMigrations" });
 
     /// <summary>Vogen records in Debug builds where an uninitialized value was created.</summary>
     internal bool IsStackTrace => Field.Type.FullName() is "System.Diagnostics.StackTrace";

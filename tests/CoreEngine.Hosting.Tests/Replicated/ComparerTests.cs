@@ -39,22 +39,21 @@ public sealed partial class ComparerTests
         (Keeper keeper, Keeper restored) = (new(), new());
         _ = keeper.Keep(bag);
         await RestoreAsync(keeper, restored);
-        Bag reply = Copy(Keeper.Methods.Keep.Result, bag);
         Bag[] copies =
         [
             Copy(Keeper.Methods.Keep.Arguments, new(bag)).Bag, Copy(Bag.Serializer, bag), restored.Kept()!,
-            Keeper.Methods.Kept.Query(keeper, default)!,
+            Keeper.Methods.Kept.Query(keeper, default)!, Copy(Keeper.Methods.Keep.Result, bag),
         ];
 
-        Assert.All([.. copies, reply], copy =>
+        Assert.All(copies, copy =>
         {
             Assert.Equal(bag.Sets.Take(3).Select(it => it.Comparer), copy.Sets.Take(3).Select(it => it.Comparer));
             _ = Assert.IsType<ByLength>(copy.Sets[3].Comparer);
             Assert.Equal([2, 1], copy.Ranks);
             Assert.Same(AnyCase, copy.Texts.ValueComparer);
             Assert.Equal("y", copy.Texts["$items"]);
+            Assert.Equal([1], copy.Lookup["$COMPARER"]);
         });
-        Assert.All(copies, copy => Assert.Equal([1], copy.Lookup["$COMPARER"]));
     }
 
     [Fact]

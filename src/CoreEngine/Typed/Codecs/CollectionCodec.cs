@@ -208,9 +208,11 @@ internal sealed class CollectionCodec<T, TItem>(
             return null;
         }
 
-        // Clients of 0.6.0 read a reply that is declared as an interface, whatever its comparer.
+        // A reply that 0.6.0 may also have computed must have its bytes, which name no comparer.
         string? usual = Comparers.Names.UsualName;
-        string? name = sink.Use == JsonUse.Reply && typeof(T).IsInterface ? usual : Comparers.NameOf(value);
+        string? name = sink is { Use: JsonUse.Reply, NamesInstances: false } && typeof(T).IsInterface
+            ? usual
+            : Comparers.NameOf(value);
         if (name is null)
         {
             sink.Lose(Unnamed);

@@ -4,6 +4,7 @@ using CoreEngine.Clients.Wire;
 using CoreEngine.Hosting;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
+using CoreEngine.Model;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -17,12 +18,23 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
 {
     internal const string Busy = "the replica holds too many calls or replies of its clients";
 
+    private const uint RetentionSecondsMax = (uint)(Limits.SessionTimeoutMsMax / 1000);
+
+    /// <summary>How late an abandoned attempt can still enter the log, where it must find its key. A stalled connection
+    /// is closed after twice <see cref="ClientLimits.SilenceMax"/>, and the rest covers the proposal.</summary>
+    private static readonly uint LateSeconds = (uint)(4 * ClientLimits.SilenceMax.TotalSeconds);
+
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<GrpcService> context) =>
         context.AddDuplexStreamingMethod(
             Replica.Connect, [], (_, input, output, call) => ServeAsync(input, output, call.GetHttpContext()));
 
     public override async Task<CommandReply> Command(CommandRequest request, ServerCallContext context)
     {
+        if (request.Key is { RetentionSeconds: > 0 and <= RetentionSecondsMax } key)
+        {
+            key.RetentionSeconds = uint.Min(key.RetentionSeconds + LateSeconds, RetentionSecondsMax);
+        }
+
         CommandReply reply = (await ServeAsync(new() { Command = request }, request.Group, context)
             .ConfigureAwait(false)).Command;
         Receipt receipt = reply.Evidence.ToReceipt();

@@ -78,6 +78,28 @@ public sealed class UnaryTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_key_outlasts_an_attempt_that_the_network_has_held()
+    {
+        CommandRequest command = Append();
+        command.Key = new() { Text = "held", RetentionSeconds = 1 };
+        _ = await _replica.CommandAsync(command);
+
+        // Keys expire by the timestamps in the log, so other commands move the time on.
+        for (int i = 0; i < 3; i++)
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1));
+            _ = await _replica.CommandAsync(Append(""));
+        }
+
+        Assert.Equal("\"x\"", (await _replica.CommandAsync(command)).Result.ToStringUtf8());
+        command.Key = new() { Text = "week", RetentionSeconds = 7 * 24 * 3600 };
+        Assert.Equal("\"xx\"", (await _replica.CommandAsync(command)).Result.ToStringUtf8());
+        command.Key.RetentionSeconds++;
+        await ExpectAsync(StatusCode.InvalidArgument, _replica.CommandAsync(command).ResponseAsync);
+    }
+
+    [Fact]
     public Task A_compressed_call_is_refused() => ExpectAsync(
         StatusCode.Unimplemented,
         _replica.CommandAsync(Append(), new Metadata { { "grpc-internal-encoding-request", "gzip" } }).ResponseAsync);

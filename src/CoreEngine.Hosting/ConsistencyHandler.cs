@@ -30,10 +30,21 @@ internal sealed class ConsistencyHandler(ConsistencyHandler.Requests requests) :
     protected override HttpResponseMessage Send(HttpRequestMessage request, CancellationToken cancellationToken) =>
         End(Begin(request), request, base.Send(request, cancellationToken));
 
-    private static HttpResponseMessage End(Call? call, HttpRequestMessage request, HttpResponseMessage response)
+    private HttpResponseMessage End(Call? call, HttpRequestMessage request, HttpResponseMessage response)
     {
-        if (call is null || !response.Headers.TryGetValues(Header, out IEnumerable<string>? tokens)
-            || call.Context.JoinReply(call.Sent, string.Join('.', tokens)) is not { } problem)
+        if (call is null || !response.Headers.TryGetValues(Header, out IEnumerable<string>? tokens))
+        {
+            return response;
+        }
+
+        // A call that outlives its request is in the background, and the response says nothing of it.
+        string? problem = call.Context.JoinReply(call.Sent, string.Join('.', tokens)) is { } cause
+            ? $"{cause}. Call AddCoreEngineConsistency only on clients for services of this cluster."
+            : call.IsLate && requests.Current is not null
+            ? "the request's own response had started. Make the call before you write the body, or with a client "
+                + "without AddCoreEngineConsistency."
+            : null;
+        if (problem is null)
         {
             return response;
         }
@@ -42,8 +53,7 @@ internal sealed class ConsistencyHandler(ConsistencyHandler.Requests requests) :
         {
             throw new InvalidOperationException(
                 $"{request.RequestUri?.Authority} answered with status {(int)response.StatusCode} and a {Header} that "
-                + $"cannot be used: {problem}. Call AddCoreEngineConsistency only on clients for services of this "
-                + "cluster.");
+                + $"cannot be used: {problem}");
         }
     }
 
@@ -66,7 +76,7 @@ internal sealed class ConsistencyHandler(ConsistencyHandler.Requests requests) :
         request.Options.Set(IsOurs, true);
         _ = request.Headers.Remove(Header);
         request.Headers.Add(Header, sent);
-        return new(context, sent);
+        return new(context, sent, context.IsSent);
     }
 
     /// <summary>Makes a request's context known to the calls that it starts.</summary>
@@ -100,5 +110,5 @@ internal sealed class ConsistencyHandler(ConsistencyHandler.Requests requests) :
         }
     }
 
-    private sealed record Call(ConsistencyContext Context, string Sent);
+    private sealed record Call(ConsistencyContext Context, string Sent, bool IsLate);
 }

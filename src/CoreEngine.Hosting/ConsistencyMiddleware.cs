@@ -1,25 +1,21 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
 
 namespace CoreEngine.Hosting;
 
 /// <summary>Carries a request's <see cref="ConsistencyContext"/> in a header.</summary>
-internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger)
+internal sealed class ConsistencyMiddleware(RequestDelegate next)
 {
     internal const string Header = "CoreEngine-Token";
-
-    private bool _hasWarned;
 
     internal async Task InvokeAsync(HttpContext http)
     {
@@ -32,13 +28,11 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
 
         ConsistencyContext context = http.RequestServices.GetRequiredService<ConsistencyContext>();
         StringValues given = http.Request.Headers[Header];
-        long? sentResults = null;
         http.Response.OnStarting(() =>
         {
-            sentResults = context.Results;
-            if (context.IsUsed || given.Count > 0)
+            if (context.Send(isAsked: given.Count > 0) is { } token)
             {
-                http.Response.Headers[Header] = context.ToString();
+                http.Response.Headers[Header] = token;
             }
 
             return Task.CompletedTask;
@@ -55,10 +49,6 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
         }
 
         await next(http).ConfigureAwait(false);
-        if (sentResults < context.Results && !Interlocked.Exchange(ref _hasWarned, true))
-        {
-            logger.TokenSentEarly(http.GetEndpoint()?.DisplayName);
-        }
     }
 
     /// <summary>Keeps caches from answering a token with an older page.</summary>

@@ -116,9 +116,8 @@ public static partial class CoreEngineExtensions
         ArgumentNullException.ThrowIfNull(app);
         _ = app.ApplicationServices.GetService<EngineService>()
             ?? throw new InvalidOperationException("Call services.AddCoreEngine before UseCoreEngineConsistency.");
-        ILogger logger = app.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
         app.ApplicationServices.GetRequiredService<ConsistencyMiddleware.CacheGuard>().IsEnabled = true;
-        return app.Use(next => new ConsistencyMiddleware(next, logger).InvokeAsync);
+        return app.Use(next => new ConsistencyMiddleware(next).InvokeAsync);
     }
 
     /// <summary>Sends the current request's <see cref="ConsistencyContext"/> with each call of an HTTP client, and

@@ -46,10 +46,6 @@ internal static partial class HostingLog
     internal static partial void LeaderServiceMoves(
         this ILogger logger, string service, uint next, TransferResult result);
 
-    [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "
-        + "client's CoreEngine-Token lacks it. Observe results before writing the body. This is logged once.")]
-    internal static partial void TokenSentEarly(this ILogger logger, string? endpoint);
-
     [LoggerMessage(5020, LogLevel.Information, "Running the admin command {Command} for {Caller}.")]
     internal static partial void AdminCommand(this ILogger logger, string command, string caller);
 

@@ -59,8 +59,8 @@ public sealed class ConsistencyContext(ClusterId cluster)
     /// <summary>Whether a response depends on this context.</summary>
     internal bool IsUsed { get; private set; }
 
-    /// <summary>How many results were observed.</summary>
-    internal long Results { get; private set; }
+    /// <summary>Whether the response has started, so that no further position can reach the client.</summary>
+    internal bool IsSent { get; private set; }
 
     // There is no static TryParse: minimal APIs would refuse to inject a type that has one.
 
@@ -200,6 +200,17 @@ public sealed class ConsistencyContext(ClusterId cluster)
         }
     }
 
+    /// <summary>Returns the text for a response, or null. Observing a result throws from now on.</summary>
+    /// <param name="isAsked">The request had a token.</param>
+    internal string? Send(bool isAsked)
+    {
+        lock (_lock)
+        {
+            IsSent = true;
+            return isAsked || IsUsed ? ToString() : null;
+        }
+    }
+
     /// <returns>Why the text was refused, or null.</returns>
     internal string? Join(ReadOnlySpan<char> text)
     {
@@ -227,7 +238,6 @@ public sealed class ConsistencyContext(ClusterId cluster)
             lock (_lock)
             {
                 IsUsed = true;
-                Results += reply == sent ? 0 : 1;
                 _positions.MarkLost(before, after);
                 _positions.Join(after);
             }
@@ -300,8 +310,14 @@ public sealed class ConsistencyContext(ClusterId cluster)
 
     private void Combine(PositionKey key, in Guarantee given)
     {
+        if (IsSent)
+        {
+            throw new InvalidOperationException(
+                "The response has started, so the client's token cannot include this result. The call itself has run. "
+                + "Observe results before you write the body. For a stream, use a new ConsistencyContext.");
+        }
+
         IsUsed = true;
-        Results++;
         if (_guarantee is not { } earlier)
         {
             (_guarantee, _first) = (given, key);

@@ -31,8 +31,7 @@ internal sealed class Farm : IAsyncDisposable
         Hosts = new HostCluster(size, engine =>
         {
             engine.AddGroup<Tally>("tally").AddDocument("likes").Services.AddCors().AddResponseCaching()
-                .AddOutputCache()
-                .AddSingleton<Microsoft.Extensions.Logging.ILoggerProvider>(Warnings);
+                .AddOutputCache();
             if (memory is not null)
             {
                 engine.Services.AddSingleton(provider => memory[provider.GetRequiredService<EngineOptions>().Replica]);
@@ -54,8 +53,6 @@ internal sealed class Farm : IAsyncDisposable
 
     internal HostCluster Hosts { get; }
 
-    internal WarningLog Warnings { get; } = new();
-
     internal HttpClient Http { get; } = new(new SocketsHttpHandler { UseProxy = false });
 
     public async ValueTask DisposeAsync()
@@ -63,7 +60,6 @@ internal sealed class Farm : IAsyncDisposable
         await _proxy.DisposeAsync();
         await Hosts.DisposeAsync();
         Http.Dispose();
-        Warnings.Dispose();
     }
 
     internal Task StartAsync() => Task.WhenAll(Hosts.StartAllAsync(), _proxy.StartAsync());

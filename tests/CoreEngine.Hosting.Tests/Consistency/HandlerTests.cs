@@ -71,6 +71,16 @@ public sealed class HandlerTests : IAsyncLifetime
         Assert.Matches("status 400 .* another cluster. Call AddCoreEngineConsistency only", answer.Body);
     }
 
+    [Fact]
+    public async Task A_call_fails_if_its_token_cannot_reach_the_caller_any_more()
+    {
+        using HttpClient browser = _hosts.CreateClient(1);
+        Assert.Contains(
+            "own response had started",
+            await browser.GetStringAsync(new Uri("/late", UriKind.Relative)),
+            StringComparison.Ordinal);
+    }
+
     private static HostCluster Create() => new(1, static engine =>
     {
         engine.Services.AddHttpClient("next").AddCoreEngineConsistency();
@@ -103,6 +113,13 @@ public sealed class HandlerTests : IAsyncLifetime
             {
                 return Results.Text(error.Message, statusCode: StatusCodes.Status502BadGateway);
             }
+        });
+        app.MapGet("/late", async (HttpResponse response, IHttpClientFactory clients) =>
+        {
+            await response.StartAsync();
+            using HttpClient next = clients.CreateClient("next");
+            var write = new Uri($"{app.Urls.Single()}/write/1");
+            await response.WriteAsync($"{await Record.ExceptionAsync(() => next.GetStringAsync(write))}");
         });
         app.MapGet("/twice/{own}", async (string own, IHttpClientFactory clients) =>
         {

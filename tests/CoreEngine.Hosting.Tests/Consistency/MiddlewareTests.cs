@@ -138,7 +138,7 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task The_header_survives_errors_and_cors_and_a_late_result_is_logged()
+    public async Task The_header_survives_errors_and_cors_and_a_late_result_fails_the_response()
     {
         await using var farm = new Farm(1);
         await farm.StartAsync();
@@ -162,10 +162,8 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
             Assert.Contains(Farm.Header, response.Headers.Vary);
         }
 
-        Assert.DoesNotContain("TokenSentEarly", farm.Warnings.Events);
-        Assert.Equal("started", (await farm.PostAsync("/late")).Body);
-        Assert.Equal("started", (await farm.PostAsync("/late")).Body);
-        Assert.Single(farm.Warnings.Events, static name => name == "TokenSentEarly");
+        _ = await Assert.ThrowsAsync<HttpRequestException>(() => farm.Http.PostAsync(
+            new Uri(farm.Hosts.UrlOf(1), "/late"), null));
     }
 
     [Fact]

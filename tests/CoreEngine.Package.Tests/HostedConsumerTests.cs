@@ -35,6 +35,23 @@ public class HostedConsumerTests(Feed feed)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_sample_places_an_order_once_although_its_key_is_forgotten()
+    {
+        await feed.PackAsync();
+        string directory = CopySample(SourceTree.Root, NewDirectory("forgetful"));
+        string program = Path.Combine(directory, "Program.cs");
+        await File.WriteAllTextAsync(
+            program,
+            (await File.ReadAllTextAsync(program)).Replace("Of(id,", "Of(Guid.NewGuid(),", StringComparison.Ordinal));
+        using var web = new WebCluster(feed, directory, size: 3);
+        web.Start(Path.Combine(directory, "run.sh"));
+
+        Assert.Matches("^200 ", await web.SendAsync(1, "PUT /orders/a", Tea));
+        Assert.Matches("^409 .*placed earlier", await web.SendAsync(2, "PUT /orders/a", Tea));
+    }
+
+    [Fact]
     public async Task The_readme_counts_visits_across_a_restart()
     {
         string directory = await BuildAsync("README.md", "visits");

@@ -16,7 +16,7 @@ if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is { Length: > 0 })
 await using var app = builder.Build();
 var orders = app.Services.GetRequiredService<IGroup<Orders>>();
 
-// After a 503 or a broken connection, the client may repeat the request at any instance for ten minutes.
+// After a 503 or a broken connection, the client may repeat the request at any instance.
 app.MapPut("/orders/{id}", async (string id, OrderRequest order, CancellationToken aborted) =>
 {
     var key = IdempotencyKey.Of(id, retention: TimeSpan.FromMinutes(10));
@@ -24,7 +24,8 @@ app.MapPut("/orders/{id}", async (string id, OrderRequest order, CancellationTok
     return result switch
     {
         // This API has its own responses for three outcomes.
-        { Status: CommandStatus.Rejected } => Results.Problem(result.Error, statusCode: 422),
+        { Status: CommandStatus.Rejected } when !result.IsRejectedWith<OrderExistsException>() =>
+            Results.Problem(result.Error, statusCode: 422),
         { Receipt.Refusal.Code: RefusalCode.RepeatDiffers } => Results.Problem(result.Error, statusCode: 409),
         { Receipt.Refusal.Code: RefusalCode.EntryTooLarge } => Results.Problem(result.Error, statusCode: 413),
         _ => result.ToHttpResult(),

@@ -48,7 +48,7 @@ internal sealed class ReleaseRun(OrdersCluster cluster, OrdersLoad load, Accepta
             await DeployAsync(FeatureClient.Gift);
             await DeployAsync(FeatureClient.Amendment);
             await DeployAsync(FeatureClient.Gift);
-            await DeployAsync(Migration, "Groups__orders__MaxApplicationVersion=0");
+            await DeployAsync(Migration, "Groups__orders__MaxApplicationVersion=1");
             await DeployAsync(FeatureClient.Amendment);
             await DeployAsync(Migration);
         }

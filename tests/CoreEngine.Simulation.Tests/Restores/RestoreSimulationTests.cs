@@ -19,10 +19,14 @@ public sealed class RestoreSimulationTests
     [Trait("Category", "Slow")]
     public Task AcknowledgedWrites_SurviveOrAreReportedLost() => AssertPassesAsync(first: 1, seeds: 2);
 
-    [Fact]
+    // In batches, because the runner takes a test that runs for 40 minutes to be hung.
+    [Theory]
+    [InlineData(1000)]
+    [InlineData(1100)]
+    [InlineData(1200)]
     [Trait("Category", "Long")]
-    public Task AcknowledgedWritesOfManySeeds_SurviveOrAreReportedLost() =>
-        AssertPassesAsync(first: 1000, seeds: 300);
+    public Task AcknowledgedWritesOfManySeeds_SurviveOrAreReportedLost(int first) =>
+        AssertPassesAsync(first, seeds: 100);
 
     [Fact]
     public async Task ASeedWithARestore_ReplaysExactly()

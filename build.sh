@@ -324,7 +324,7 @@ crdt_peers() {
 # Redis is conda-forge's if possible, because Debian's is old.
 want_redis_peer() {
     local redis=$root/out/redis
-    if [ ! -x "$redis/bin/redis-server" ] && command -v micromamba >/dev/null 2>&1; then
+    if [ ! -x "$redis/bin/redis-server" ]; then
         micromamba create -q -y -p "$redis" -c conda-forge redis-server >&2 || say "build.sh: using Debian's Redis"
     fi
     export PATH=$redis/bin:$PATH

@@ -21,7 +21,16 @@ public readonly struct FeedItem
         (_batch, _slot, _content) = (batch, slot, content);
 
     /// <summary>The command as it was proposed; empty for a snapshot. The memory is never reused.</summary>
-    public ReadOnlyMemory<byte> Command => _content is null ? _batch!.CommandAt(_slot) : _content as byte[];
+    /// <exception cref="InvalidOperationException">The item is a snapshot, and <see cref="Snapshot"/> has not been
+    /// checked.</exception>
+    public ReadOnlyMemory<byte> Command => _content switch
+    {
+        null => _batch!.CommandAt(_slot),
+        SnapshotStream { IsNoticed: false } => throw new InvalidOperationException(
+            "This item is a snapshot, which stands for commands that the feed cannot deliver. Check item.Snapshot "
+            + "before item.Command, and rebuild from it what you have derived."),
+        _ => _content as byte[],
+    };
 
     /// <summary>Applied, unless the feed includes rejected commands. It can then be Rejected, or Unknown if this
     /// replica has no record of the outcome.</summary>
@@ -30,7 +39,7 @@ public readonly struct FeedItem
     /// <summary>Null for a command. Otherwise the bytes that <see cref="ISnapshot.WriteAsync"/> wrote, which can be
     /// passed to <see cref="IStateMachine.RestoreAsync"/>. Read them before asking for the next item.</summary>
     /// <remarks>Reading throws <see cref="FeedException"/> if the rest of the snapshot cannot be delivered.</remarks>
-    public PipeReader? Snapshot => Stream?.Reader;
+    public PipeReader? Snapshot => Stream?.Notice();
 
     /// <summary>The entry's log index, or the last index that the snapshot covers.</summary>
     public ulong Index => Stream?.Manifest.Index ?? RecordHeader.IndexOf(Record);

@@ -93,7 +93,8 @@ internal static class FeedRows
         long sum = 0;
         await foreach (FeedItem item in group.ReadFeedAsync(after, follow: true, cancel))
         {
-            if (!BinaryPrimitives.TryReadInt64LittleEndian(item.Command.Span, out long value))
+            if (item.Snapshot is not null
+                || !BinaryPrimitives.TryReadInt64LittleEndian(item.Command.Span, out long value))
             {
                 throw new IOException($"a consumer fell behind the trim index and got the snapshot at {item.Index}");
             }

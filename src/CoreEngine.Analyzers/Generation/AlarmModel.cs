@@ -39,8 +39,11 @@ internal sealed class AlarmModel(Unit unit, MethodModel method)
     }
 
     /// <summary>Makes the call if the alarm is due. With a table, it declares the variable <c>row</c>.</summary>
+    internal string Guard(string machine, string? key, string call) =>
+        $"{IfDue(machine, key, call)} else {Code.Model}.RejectAlarm(machine);";
+
     /// <remarks>A row that stays due would be run again, so its run must change nothing.</remarks>
-    internal string Guard(string machine, string? key, string call) => _table is null
+    private string IfDue(string machine, string? key, string call) => _table is null
         ? $"if ({machine}.@{_due} <= context.Time) {call};"
         : $"if ({machine}.@{_table}.TryGetValue({key}, out var row) && {RowDue} <= context.Time) "
             + $"{{ var due = {RowDue}; {call}; "

@@ -28,10 +28,17 @@ internal sealed class SnapshotStream
 
     internal SnapshotManifest Manifest => _read.File.Manifest;
 
-    internal PipeReader Reader => _pipe.Reader;
+    /// <summary>The consumer knows that it has got a snapshot.</summary>
+    internal bool IsNoticed { get; private set; }
 
     /// <summary>Why the stream ended early, if it did.</summary>
     internal FeedException? Error { get; private set; }
+
+    internal PipeReader Notice()
+    {
+        IsNoticed = true;
+        return _pipe.Reader;
+    }
 
     /// <summary>Opens the file and starts to stream it. Returns false if it has been replaced or is unreadable.
     /// </summary>

@@ -11,7 +11,7 @@ using CoreEngine.Typed.Rows;
 namespace CoreEngine.Generated;
 
 /// <param name="Due">Reads the given instance, so it runs as a query.</param>
-/// <param name="ProposeAsync">The command does nothing unless it is due by its own timestamp. So neither a repeat nor
+/// <param name="ProposeAsync">The command is rejected unless it is due by its own timestamp. So neither a repeat nor
 /// a deposed leader can run an alarm early.</param>
 internal sealed record Alarm(
     string Name,
@@ -19,6 +19,9 @@ internal sealed record Alarm(
     Func<Invocation> Bind,
     Func<Group, CancellationToken, ValueTask<CommandResult<ValueTuple>>> ProposeAsync)
 {
+    /// <summary>The rejection of a run that another command has made needless. That is no failure.</summary>
+    internal const string NotDue = "The alarm was not due, so it did not run.";
+
     private volatile AlarmProgress? _progress;
 
     /// <summary>Set while this replica repeats the alarm for one due time. Its runs are then measured.</summary>

@@ -64,7 +64,8 @@ internal sealed class AlarmAttempts(Alarm alarm, bool isAtomic)
 
     private void Judge(CommandResult<ValueTuple> result, bool hasMoved)
     {
-        bool isRejected = result.Status == CommandStatus.Rejected && !(isAtomic && hasMoved);
+        bool isRejected = result.Status == CommandStatus.Rejected && result.Error is not Alarm.NotDue
+            && !(isAtomic && hasMoved);
 
         // The first run for a due time is not measured, so an alarm that moves it pays nothing.
         string? cause = isRejected ? result.Error ?? "it was rejected"

@@ -1,6 +1,8 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Apply;
+using CoreEngine.Typed.Rows;
 
 namespace CoreEngine.Generated;
 
@@ -10,6 +12,17 @@ public sealed partial class ReplicatedModel
     internal List<Alarm> Alarms { get; } = [];
 
     internal List<RowAlarm> RowAlarms { get; } = [];
+
+    /// <summary>Ends an alarm's command that is not due, so that no feed shows it as a run.</summary>
+    /// <remarks>A command that 0.6.0 may also apply must have the same outcome there, so it only does nothing.
+    /// </remarks>
+    public static void RejectAlarm(object machine)
+    {
+        if (RowTransaction.Current is not null || machine is ITypedMachine { Rules.Secret: not null })
+        {
+            throw new CommandRejectedException(Alarm.NotDue);
+        }
+    }
 
     /// <summary>Declares a command that is proposed when a time has passed.</summary>
     public void AddAlarm<TArguments>(ReplicatedMethod<TArguments, ValueTuple> method, Func<DateTimeOffset?> due)

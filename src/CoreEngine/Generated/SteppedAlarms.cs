@@ -101,7 +101,8 @@ internal sealed class SteppedAlarms(Group group, ReplicatedModel model, RowMachi
     }
 
     private static string? CauseOf(CommandResult<ValueTuple> result) =>
-        result.Status == CommandStatus.Applied ? null : result.Error ?? $"{result.Status}";
+        result.Status == CommandStatus.Applied || result.Error is Alarm.NotDue ? null
+        : result.Error ?? $"{result.Status}";
 
     private void Fail(Alarm alarm, string cause, List<string> failures)
     {

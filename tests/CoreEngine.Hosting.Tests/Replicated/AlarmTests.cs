@@ -74,7 +74,7 @@ public sealed class AlarmTests
         IGroup<Theatre> theatre = cluster.Group<Theatre>();
         _ = await theatre.HoldAsync(1, seconds: 1e9);
         var early = await theatre.InvokeCommandAsync(Theatre.Methods.Expire, default, null, null, default);
-        Assert.Equal(CommandStatus.Applied, early.Status);
+        Assert.Equal(CommandStatus.Rejected, early.Status);
 
         // The comparison of the state follows the last command.
         await Ambient.Delay(TimeSpan.FromMinutes(3));

@@ -69,6 +69,7 @@ public sealed class FeedTests
         await using IAsyncEnumerator<FeedItem> reading = group.ReadFeedAsync().GetAsyncEnumerator();
         await using IAsyncEnumerator<FeedItem> skipping = group.ReadFeedAsync().GetAsyncEnumerator();
         Assert.True(await reading.MoveNextAsync() && await skipping.MoveNextAsync());
+        Assert.NotNull(reading.Current.Snapshot);
         Assert.Equal((first.Index, 0), (reading.Current.Index, reading.Current.Command.Length));
         Receipt receipt = await Projection.CommitAsync(group, [1], 8);
         Assert.True(await skipping.MoveNextAsync());

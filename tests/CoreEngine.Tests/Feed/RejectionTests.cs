@@ -44,6 +44,22 @@ public sealed class RejectionTests : IDisposable
         Assert.Matches(@"^5 !-8 !-9 6 !.+ 7 !-1$", await ReadAsync(groups[2], includeRejected: true));
     }
 
+    [SimulatedFact]
+    public async Task A_consumer_cannot_take_a_snapshot_for_another_command()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        Group group = (await cluster.OpenGroupAsync("stock", static () => new Stock()))[1];
+        await WriteAsync(group, 5, 6);
+        _ = (await group.SnapshotAsync()).EnsureSuccess();
+        await Ambient.Delay(60_000);
+
+        await using IAsyncEnumerator<FeedItem> feed = group.ReadFeedAsync().GetAsyncEnumerator();
+        Assert.True(await feed.MoveNextAsync());
+        _ = Assert.Throws<InvalidOperationException>(() => feed.Current.Command);
+        Assert.NotNull(feed.Current.Snapshot);
+        Assert.True(feed.Current.Command.IsEmpty);
+    }
+
     [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]

@@ -115,6 +115,29 @@ public sealed class RowAlarmTests
         Assert.Matches(problem ?? "^$", string.Concat(plans.Group.Problems));
     }
 
+    [SimulatedFact]
+    public async Task A_feed_shows_only_the_alarms_that_ran()
+    {
+        await using RowCluster cluster = await StartAsync(1);
+        IGroup<Subscriptions> plans = cluster[1].As<Subscriptions>();
+        _ = (await plans.AddAsync("due", 1, "", 0)).EnsureSuccess();
+        _ = (await plans.AddAsync("late", 1, "", 1e6)).EnsureSuccess();
+        await Ambient.Delay(1000);
+
+        // As if another command had overtaken each of them.
+        foreach (string id in (string[])["due0", "late0", "gone"])
+        {
+            _ = await plans.InvokeCommandAsync(Subscriptions.Methods.Renew, new(id), null, null, default);
+        }
+
+        _ = await plans.InvokeCommandAsync(Subscriptions.Methods.Work, default, null, null, default);
+
+        List<FeedItem> items = await plans.Group.ReadFeedAsync(default, follow: false).ToListAsync();
+        Assert.Equal(3, items.Count);
+        Assert.Contains(items, static it => Subscriptions.Methods.Renew.TryRead(it.Command.Span, out _));
+        cluster.AssertHealthy();
+    }
+
     private Task<RowCluster> StartAsync(int replicas) =>
         RowCluster.StartAsync(() => new Subscriptions(_runs.Add), replicas);
 }

@@ -55,11 +55,14 @@ public class SqliteMachineTests
     }
 
     [SimulatedTheory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public async Task A_new_group_refuses_a_schema_that_draws_random_values_until_it_is_corrected(int replicas)
+    [InlineData(1, "INSERT INTO t DEFAULT VALUES")]
+    [InlineData(3, "INSERT INTO t DEFAULT VALUES")]
+    [InlineData(1, "CREATE TABLE trials AS SELECT datetime('now', '+30 days') ends")]
+    [InlineData(1, "CREATE TABLE u (made DEFAULT CURRENT_TIMESTAMP); INSERT INTO u DEFAULT VALUES")]
+    [InlineData(1, "PRAGMA recursive_triggers = ON")]
+    public async Task A_new_group_refuses_a_schema_with_a_wrong_result_until_it_is_corrected(int replicas, string sql)
     {
-        var script = new SqlScript($"{Tokens}; INSERT INTO t DEFAULT VALUES");
+        var script = new SqlScript($"{Tokens}; {sql}");
         await using HostCluster cluster = ClusterOf(replicas, script);
         int[] ids = [.. Enumerable.Range(1, replicas)];
         await Task.WhenAll(ids.Select(id => Task.Run(() => cluster.StartAsync(id))));

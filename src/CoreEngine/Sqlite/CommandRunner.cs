@@ -61,8 +61,9 @@ internal sealed class CommandRunner : IDisposable
 
     internal int CachedCount => _cached.Count;
 
-    /// <inheritdoc cref="SqlRandom.HasDrawnPublicValue"/>
-    internal bool HasDrawnPublicValue => _hooks is { Functions.Random.HasDrawnPublicValue: true };
+    /// <summary>After the schema: whether it got a time, or a random value that anyone can compute.</summary>
+    internal bool HasUsedPlaceholder =>
+        _hooks?.Functions is { Random.HasDrawnPublicValue: true } or { Impure.Count: > 0 };
 
     /// <inheritdoc cref="SqlHooks.Writes"/>
     internal (int Changes, long Rows) Writes =>

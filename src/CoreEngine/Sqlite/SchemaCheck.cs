@@ -14,11 +14,11 @@ internal static class SchemaCheck
         if (record.FindDifference(connection, version) is not { } difference
             || ProgressRecord.Decode(connection.NewestRecord()) is { IsRestoring: true })
         {
-            SchemaRandomness.ThrowIfRefused(connection);
+            SchemaMistakes.ThrowIfRefused(connection);
             return false;
         }
 
-        if (connection.Column<long>("SELECT 1 FROM coreengine_progress WHERE idx = $1", SchemaRandomness.Unused) is [])
+        if (connection.Column<long>("SELECT 1 FROM coreengine_progress WHERE idx = $1", SchemaMistakes.Unused) is [])
         {
             throw new InvalidOperationException(
                 $"{difference}. Only if the other replicas serve with this release and a faulty one wrote "

@@ -35,11 +35,12 @@ internal static class SqliteFile
                 INSERT INTO coreengine_state VALUES (0);
                 INSERT INTO coreengine_progress VALUES ($1, x'00');
                 """,
-                SchemaRandomness.Unused);
+                SchemaMistakes.Unused);
+            string[] settings = SchemaRecord.ReadSettings(connection);
             _ = runner.Run(SqlScope.Schema, default, connection, (db, _) => db.Execute($"{schema};"));
-            if (runner.HasDrawnPublicValue)
+            if (runner.HasUsedPlaceholder || !SchemaRecord.ReadSettings(connection).SequenceEqual(settings))
             {
-                SchemaRandomness.RecordDraw(connection);
+                SchemaMistakes.Record(connection);
             }
 
             record.Create(connection, runner.FactorySettings);

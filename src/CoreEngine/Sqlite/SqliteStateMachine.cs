@@ -21,7 +21,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
     : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews, IVotingMachine,
     IWaitsForSpace
 {
-    private const long Unused = SchemaRandomness.Unused;
+    private const long Unused = SchemaMistakes.Unused;
 
     private readonly Func<DbConnection> _connect;
     private readonly TemporaryFiles _temporary;
@@ -110,7 +110,7 @@ public abstract partial class SqliteStateMachine<TCommand, TReply>
         Runner.VerifyFile();
         if (Rules.IsNewGroup && !_isNewGroupVerified)
         {
-            SchemaRandomness.VerifyNewGroup(Connection);
+            SchemaMistakes.VerifyNewGroup(Connection);
             _isNewGroupVerified = true;
         }
 

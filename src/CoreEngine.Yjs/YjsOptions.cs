@@ -38,8 +38,9 @@ public sealed class YjsChange(string room, ReadOnlyMemory<byte> update, string? 
 /// <summary>Settings of <see cref="YjsExtensions.MapYjs"/>.</summary>
 public sealed record YjsOptions
 {
-    /// <summary>Decides a request's access to a room, once for each connection. If it is null, the endpoint needs a
-    /// policy or <c>AllowAnonymous</c>, and every request that passes can read and write every room.</summary>
+    /// <summary>Decides a request's access to a room, when it connects and then every five minutes. If it is null,
+    /// the endpoint needs a policy or <c>AllowAnonymous</c>, and every request that passes can read and write every
+    /// room.</summary>
     public Func<HttpContext, string, ValueTask<YjsAccess>>? Authorize { get; init; }
 
     /// <summary>Names a connection's user, after <see cref="Authorize"/>. By default it is the name identifier claim,

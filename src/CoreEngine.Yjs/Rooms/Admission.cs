@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Net.WebSockets;
 using System.Text;
@@ -136,6 +137,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         return null;
     }
 
+    [SuppressMessage("Reliability", "CA2025", Justification = "the finally block awaits the watch")]
     private async Task ConnectAsync(
         HttpContext context, string name, RoomStore store, YjsAccess access, long authorized, int hash)
     {
@@ -143,10 +145,13 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         using var outbox = new SendQueue(options.MaxQueuedBytes, options.Timeouts.Close) { User = user };
         Room room = server.Join(name, store, outbox, authorized);
         room.HadConnection = true;
+        using var ended = new CancellationTokenSource();
+        Task watch = Task.CompletedTask;
         try
         {
             using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
             using ITimer? expiry = CloseAtExpiry(context, outbox, hash);
+            watch = WatchAccessAsync(context, name, access, outbox, hash, ended.Token);
             var confirmation = new Confirmation(room, outbox);
             await using (confirmation.ConfigureAwait(false))
             {
@@ -164,7 +169,38 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         finally
         {
             server.Leave(room, outbox);
+
+            // The application must not use the request after it has ended.
+            await ended.CancelAsync().ConfigureAwait(false);
+            await watch.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    /// <summary>Only Authorize knows when a token that it checks itself has expired, or a right has ended.</summary>
+    private async Task WatchAccessAsync(
+        HttpContext context, string name, YjsAccess access, SendQueue outbox, int hash, CancellationToken ended)
+    {
+        if (options.Authorize is not { } authorize)
+        {
+            return;
+        }
+
+        try
+        {
+            do
+            {
+                await Ambient.Delay(options.Timeouts.Access, ended).ConfigureAwait(false);
+            }
+            while (await authorize(context, name).ConfigureAwait(false) == access);
+        }
+        catch (Exception error) when (!ended.IsCancellationRequested)
+        {
+            // The application's code. Access that it does not confirm ends.
+            server.Telemetry.AuthorizeFailed(error, name);
+        }
+
+        AwaitRenewal(hash);
+        outbox.Close(new(CloseReason.Unavailable, "Access has changed. Connect again."));
     }
 
     /// <summary>A connection must not outlive its login. The page reconnects, and is then authorized again.</summary>

@@ -18,6 +18,9 @@ internal sealed record Timeouts(TimeSpan Close, TimeSpan Peer, TimeSpan Renewal)
     /// <summary>Before dropping what the server has deleted in rooms without clients.</summary>
     internal TimeSpan Sweep { get; init; } = TimeSpan.FromMinutes(10);
 
+    /// <summary>Before asking Authorize about a connection again.</summary>
+    internal TimeSpan Access { get; init; } = TimeSpan.FromMinutes(5);
+
     /// <summary>For the application's Seed and OnChange.</summary>
     internal TimeSpan Callback { get; init; } = TimeSpan.FromSeconds(30);
 }

@@ -227,6 +227,27 @@ public sealed class ServerTests
         await bob.SyncAsync();
     }
 
+    [Theory]
+    [InlineData(YjsAccess.Denied)]
+    [InlineData(YjsAccess.ReadOnly)]
+    [InlineData(null)]
+    public async Task A_connection_ends_once_its_access_is_not_confirmed(YjsAccess? later)
+    {
+        YjsAccess? access = YjsAccess.ReadWrite;
+        await using Site site = await Site.StartAsync(
+            1,
+            new() { Authorize = (it, _) => new(IsBob(it) ? YjsAccess.ReadWrite : access!.Value) },
+            Site.Patient with { Access = TimeSpan.FromMilliseconds(20) });
+        Client bob = await site.JoinAsync(1, "room?user=bob"), ann = await site.JoinAsync(1, "room?user=ann");
+
+        access = later;
+
+        Assert.Equal(1013, await ann.ClosedAsync());
+        await bob.SyncAsync();
+
+        static bool IsBob(Microsoft.AspNetCore.Http.HttpContext context) => context.Request.Query["user"] == "bob";
+    }
+
     [Fact]
     public async Task A_request_that_was_being_authorized_does_not_escape_a_close()
     {

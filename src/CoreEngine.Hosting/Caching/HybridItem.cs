@@ -13,6 +13,9 @@ internal sealed class HybridItem(ReadOnlyMemory<byte> bytes, bool isNull)
     /// <summary>An immutable value, which all readers in this process share.</summary>
     internal object? Shared { get; set; }
 
+    /// <summary>A factory's value that has no bytes, because they would not restore it. It is never stored.</summary>
+    internal object? Original { get; init; }
+
     /// <summary>Unix milliseconds of log time.</summary>
     internal long Deadline { get; init; }
 

@@ -191,7 +191,8 @@ internal sealed class ReplicatedHybridCache(
             _ = RunAsync(run, key, state, factory, options);
         }
 
-        return Deserialize<T>(await run.WaitAsync(token).ConfigureAwait(false), Flags.None);
+        HybridItem made = await run.WaitAsync(token).ConfigureAwait(false);
+        return made.Original is T original ? original : Deserialize<T>(made, Flags.None);
     }
 
     /// <summary>Shares a run unless a change may have outdated it. Without a quorum that cannot be known, so a call
@@ -266,7 +267,16 @@ internal sealed class ReplicatedHybridCache(
         async Task<HybridItem> CreateAsync()
         {
             T value = await factory(state, run.Token).ConfigureAwait(false);
-            HybridWrite write = Serialize(key, value, run.Origin, options);
+            HybridWrite write;
+            try
+            {
+                write = Serialize(key, value, run.Origin, options);
+            }
+            catch (NotSupportedException error)
+            {
+                monitor.Warn($"does not cache a {typeof(T)}, because it would not come back whole", error);
+                return new(default, isNull: false) { Original = value };
+            }
 
             // An abandoned factory may have returned a part, and another run may have taken its place.
             if (run.IsTracked && !run.Token.IsCancellationRequested)

@@ -128,7 +128,8 @@ internal sealed class CollectionKind(string create, string? comparer = null, str
         IEnumerable<string> arms = classes.Select(it =>
             $"global::System.Collections.{it}<{Code.List(type.TypeArguments.Select(Code.Of))}> known => "
             + $"(object)known.{(it.Contains("Immutable") ? "KeyComparer" : "Comparer")}");
-        return $"((object)it switch {{ {Code.List(arms)}, _ => null }})";
+        string inner = $"{Code.Model}.Unwrap<{Code.List(type.TypeArguments.Select(Code.Of))}>(it)";
+        return $"({inner} switch {{ {Code.List(arms)}, _ => null }})";
     }
 
     private string[] ContractsOf(INamedTypeSymbol type) =>

@@ -10,6 +10,7 @@ using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Generated;
 using CoreEngine.Model;
+using CoreEngine.Typed.Codecs;
 using Google.Protobuf;
 
 namespace CoreEngine.Clients.Serving;
@@ -61,12 +62,15 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         return await reply.ConfigureAwait(false);
     }
 
-    private static Reply ReplyOf(in CommandResult<byte[]> result) => new()
+    /// <summary>Only .NET has a use for a collection's comparer.</summary>
+    private static byte[] Fit(byte[] json, bool isUnary) => isUnary ? ComparerMark.RemoveAll(json) : json;
+
+    private static Reply ReplyOf(in CommandResult<byte[]> result, bool isUnary) => new()
     {
         Command = new()
         {
             Outcome = (CommandReply.Types.Outcome)result.Status,
-            Result = Bytes.Share(result.Status == CommandStatus.Applied ? result.Reply : default),
+            Result = Bytes.Share(result.Status == CommandStatus.Applied ? Fit(result.Reply, isUnary) : default),
             Error = result.Error ?? "",
             Exception = result.Rejection is { IsPlain: false } thrown ? new() { Types_ = { thrown.Types } } : null,
             Evidence = result.Receipt.ToMessage(),
@@ -93,12 +97,12 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
     private Task<Reply> Start(
         Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget, CancellationToken token) =>
         call.Query is not { } query
-            ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default))
+            ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default), call.IsUnary)
         : !query.HasUnless ? QueryAsync(Bind(call, method, arguments, budget), LevelOf(query), token)
         : WatchAsync(call, Bind(call, method, arguments, budget), Join(call, method, arguments, token), budget, token);
 
-    private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal) =>
-        ReplyOf(await proposal.ConfigureAwait(false));
+    private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal, bool isUnary) =>
+        ReplyOf(await proposal.ConfigureAwait(false), isUnary);
 
     private async Task<Reply> QueryAsync(Func<IStateMachine, byte[]?> run, Read level, CancellationToken token) =>
         ReplyOf(await _machine.QueryAsync(run, level, token).ConfigureAwait(false));
@@ -130,9 +134,10 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
 
     private LiveReader Join(Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CancellationToken token)
     {
-        (Func<IStateMachine, byte[]> run, StrongBox<int> last) =
-            (method.BindQuery(arguments), _resultBytes[call.Method]);
-        return LiveCalls.Of(group).Join(method, arguments, it => new SharedResult(Measure(run(it), last)), token);
+        (Func<IStateMachine, byte[]> run, StrongBox<int> last, bool isUnary) =
+            (method.BindQuery(arguments), _resultBytes[call.Method], call.IsUnary);
+        return LiveCalls.Of(group).Join(
+            (method, isUnary), arguments, it => new SharedResult(Measure(Fit(run(it), isUnary), last)), token);
     }
 
     private static byte[] Measure(byte[] json, StrongBox<int> last)
@@ -156,7 +161,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
                 return null;
             }
 
-            byte[] json = Measure(run(machine), last);
+            byte[] json = Measure(Fit(run(machine), call.IsUnary), last);
             return budget.TryHoldResult(json.Length) ? json : null;
         };
     }

@@ -97,6 +97,9 @@ internal sealed class GrpcListener(WebApplication app, RequestDelegate pipeline,
         kestrel.Limits.Http2.MaxStreamsPerConnection = ClientLimits.WatchesMax + ClientLimits.CallsMax;
         kestrel.Limits.Http2.KeepAlivePingDelay = ClientLimits.SilenceMax;
         kestrel.Limits.Http2.KeepAlivePingTimeout = ClientLimits.SilenceMax;
+
+        // The pings begin only after the caller's first bytes, with which a late command can arrive.
+        kestrel.Limits.KeepAliveTimeout = 2 * ClientLimits.SilenceMax;
         kestrel.Listen(options.Address, listen =>
         {
             listen.Protocols = HttpProtocols.Http2;

@@ -20,7 +20,7 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
 
     private const uint RetentionSecondsMax = (uint)(Limits.SessionTimeoutMsMax / 1000);
 
-    /// <summary>How late an abandoned attempt can still enter the log, where it must find its key. A stalled connection
+    /// <summary>How late an abandoned attempt can still enter the log, where it must find its key. A silent connection
     /// is closed after twice <see cref="ClientLimits.SilenceMax"/>, and the rest covers the proposal.</summary>
     private static readonly uint LateSeconds = (uint)(4 * ClientLimits.SilenceMax.TotalSeconds);
 
@@ -83,7 +83,7 @@ internal sealed class GrpcService(ICallServer server) : Replica.ReplicaBase, ISe
         }
 
         (call.ReceivedNs, call.Timeout) = (MonotonicClock.Now(), TimeLeft(call, context.Deadline));
-        call.Service = Call.NameOf(new(ServiceKind.Group, group));
+        (call.Service, call.IsUnary) = (Call.NameOf(new(ServiceKind.Group, group)), true);
         call.Trace = context.RequestHeaders.GetValue("traceparent") ?? "";
         Reply reply = await server.ServeAsync(call, budget, context.CancellationToken).ConfigureAwait(false);
         StatusCode code = reply switch

@@ -24,6 +24,9 @@ internal sealed partial class Call
     /// <summary>On the replica: how long its caller waits from then, if it has said so.</summary>
     internal TimeSpan Timeout { get; set; } = TimeSpan.MaxValue;
 
+    /// <summary>On the replica: it comes from another language, and not over the stream.</summary>
+    internal bool IsUnary { get; set; }
+
     internal static string NameOf(SharedService service) => $"{service.Kind}:{service.Name}";
 
     /// <summary>Finds a value that a caller in another language has left out, and that would pass for a valid one.

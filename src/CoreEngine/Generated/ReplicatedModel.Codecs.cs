@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Collections.ObjectModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Numerics;
@@ -57,6 +58,16 @@ public sealed partial class ReplicatedModel
         ((CollectionCodec<T, TItem>)collection).IsShuffled = isShuffled;
         return collection;
     }
+
+    /// <summary>The set behind a result of <c>AsReadOnly</c>, which has the comparer. Otherwise the value itself.
+    /// </summary>
+    public static object Unwrap<T>(object set) =>
+        set is ReadOnlySet<T> view ? Unwrap<T>(SetView<T>.Inner(view)) : set;
+
+    /// <summary>The same for a dictionary.</summary>
+    public static object Unwrap<TKey, TValue>(object map)
+        where TKey : notnull =>
+        map is ReadOnlyDictionary<TKey, TValue> view ? Unwrap<TKey, TValue>(MapView<TKey, TValue>.Inner(view)) : map;
 
     /// <summary>A result of <see cref="Collection"/> that has a comparer for its keys, and perhaps one for its values.
     /// </summary>

@@ -19,9 +19,10 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Clients;
 
 /// <summary>Goal: the calls of other languages keep a replica's limits. Method: one real HTTP/2 connection.</summary>
-public sealed class UnaryTests : IAsyncLifetime
+public sealed partial class UnaryTests : IAsyncLifetime
 {
-    private readonly ClientSite _site = new(1, static it => it.AddGroup<Notes>("notes"));
+    private readonly ClientSite _site =
+        new(1, static it => it.AddGroup<Notes>("notes").AddGroup<Labels>("labels"));
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly GrpcChannel _channel;
     private readonly Replica.ReplicaClient _replica;
@@ -97,6 +98,33 @@ public sealed class UnaryTests : IAsyncLifetime
         Assert.Equal("\"xx\"", (await _replica.CommandAsync(command)).Result.ToStringUtf8());
         command.Key.RetentionSeconds++;
         await ExpectAsync(StatusCode.InvalidArgument, _replica.CommandAsync(command).ResponseAsync);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_connection_that_sends_nothing_is_closed_while_a_key_lasts()
+    {
+        using var socket = new System.Net.Sockets.TcpClient();
+        await socket.ConnectAsync(IPEndPoint.Parse($"{_site.PortOf(1)}"));
+
+        await socket.GetStream().CopyToAsync(Stream.Null).WaitAsync(TimeSpan.FromSeconds(50));
+
+        Assert.Equal(0, socket.Available);
+    }
+
+    [Fact]
+    public async Task A_result_names_no_comparer()
+    {
+        const string Plain = """[{"é":1},{"A":1,"a":2}]""";
+        var query = new QueryRequest { Group = "labels", Method = "All" };
+        Assert.Equal(Plain, (await _replica.QueryAsync(query)).Result.ToStringUtf8());
+
+        query.Unless = ByteString.CopyFrom(SHA256.HashData(ByteString.CopyFromUtf8(Plain).Span));
+        Task<QueryReply> changed = _replica.QueryAsync(query).ResponseAsync;
+        CommandReply added = await _replica.CommandAsync(new CommandRequest { Group = "labels", Method = "Add" });
+
+        Assert.Equal("""[{"é":2},{"A":1,"a":2}]""", added.Result.ToStringUtf8());
+        Assert.Equal(added.Result, (await changed).Result);
     }
 
     [Fact]
@@ -210,6 +238,26 @@ public sealed class UnaryTests : IAsyncLifetime
             };
         return await _http.SendAsync(
             request, method is "Query" ? HttpCompletionOption.ResponseHeadersRead : default, token);
+    }
+
+    [Replicated]
+    internal sealed partial class Labels
+    {
+        private int _count = 1;
+
+        [Command]
+        public IReadOnlyDictionary<string, int>[] Add()
+        {
+            _count++;
+            return All();
+        }
+
+        [Query]
+        public IReadOnlyDictionary<string, int>[] All() =>
+        [
+            new Dictionary<string, int>(StringComparer.OrdinalIgnoreCase) { ["é"] = _count },
+            new Dictionary<string, int> { ["A"] = 1, ["a"] = 2 },
+        ];
     }
 
     private sealed class UnfinishedContent(byte[] start) : HttpContent

@@ -57,6 +57,19 @@ public sealed partial class ComparerTests
     }
 
     [Fact]
+    public void A_read_only_view_keeps_the_comparer_of_its_collection()
+    {
+        var views = new Views(
+            new HashSet<string>(AnyCase) { "a" }.AsReadOnly(),
+            new Dictionary<string, int>(AnyCase) { ["a"] = 1 }.AsReadOnly());
+
+        Views copy = Copy(Views.Serializer, views);
+
+        Assert.True(copy.Set.Contains("A"));
+        Assert.Equal(1, copy.Map["A"]);
+    }
+
+    [Fact]
     public void A_comparer_without_a_name_is_refused()
     {
         var unnamed = new HashSet<string>(EqualityComparer<string>.Create(string.Equals, static it => it.Length));
@@ -225,6 +238,9 @@ public sealed partial class ComparerTests
 
         public override int GetHashCode() => _hash ??= HashCode.Combine(_code);
     }
+
+    [Replicated]
+    internal sealed partial record Views(IReadOnlySet<string> Set, IReadOnlyDictionary<string, int> Map);
 
     internal sealed record Ballot(HashSet<string> Voters);
 

@@ -1,5 +1,9 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Text;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
@@ -9,6 +13,9 @@ namespace CoreEngine.Typed.Codecs;
 /// <remarks>A dictionary's values have one type, so no dictionary looks like this.</remarks>
 internal static class ComparerMark
 {
+    private static readonly JsonSerializerOptions Unescaped =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
     private static ReadOnlySpan<byte> Comparer => "$comparer"u8;
 
     private static ReadOnlySpan<byte> Items => "$items"u8;
@@ -37,6 +44,25 @@ internal static class ComparerMark
         node is JsonObject mark && mark["$comparer"] is JsonValue && mark["$items"] is { } items and not JsonValue
             ? items
             : node;
+
+    /// <summary>The same JSON without any mark, for a reader that has no comparers.</summary>
+    internal static byte[] RemoveAll(byte[] json)
+    {
+        if (json.AsSpan().IndexOf(Comparer) < 0)
+        {
+            return json;
+        }
+
+        var depth = new JsonDocumentOptions { MaxDepth = JsonSink.DepthMaxOf(JsonUse.State) };
+        return Encoding.UTF8.GetBytes(Plain(JsonNode.Parse(json, null, depth))!.ToJsonString(Unescaped));
+
+        static JsonNode? Plain(JsonNode? node) => ItemsOf(node) switch
+        {
+            JsonObject members => new JsonObject(members.Select(it => KeyValuePair.Create(it.Key, Plain(it.Value)))),
+            JsonArray items => new JsonArray([.. items.Select(Plain)]),
+            var value => value?.DeepClone(),
+        };
+    }
 
     /// <summary>Moves from the first token inside an object to the start of the items, if the object is a mark.
     /// </summary>

@@ -27,11 +27,7 @@ internal static class IdentityRules
             return [];
         }
 
-        var queries =
-            from query in code.Machine.Queries
-            from step in code.Project.BodyOf(query).DescendantsAndSelf()
-            select (Owner: query, Operation: step);
-        return code.Steps.Concat(queries)
+        return StepsOf(code)
             .Where(it => Compares(it.Operation, code.Project) || StoresStatic(it.Operation, code.Project))
             .Concat(FindCaptures(code))
             .Select(static it => new Finding(
@@ -43,6 +39,25 @@ internal static class IdentityRules
         from step in code.Project.BodyOf(constructor).DescendantsAndSelf()
         where CapturesState(step)
         select ((ISymbol)constructor, step);
+
+    /// <summary>The comparisons by reference that involve a row, a stored field or an argument. Those are copies.
+    /// </summary>
+    internal static IEnumerable<(ISymbol Owner, IOperation Operation)> FindComparedCopies(CommandCode code) =>
+        StepsOf(code).Where(it => Compares(it.Operation, code.Project) && it.Operation.ChildOperations
+            .Select(side => code.Origins.Of((side as IArgumentOperation)?.Value ?? side))
+            .Any(origin => IsCopy(origin, it.Owner, code, [])));
+
+    private static bool IsCopy(ISymbol? origin, ISymbol owner, CommandCode code, HashSet<IOperation> seen) =>
+        origin is not null && (Origins.IsShared(origin) ? Machine.IsStateProperty(origin)
+            : (origin is IParameterSymbol && (owner.IsMarked("Command") || owner.IsMarked("Query")
+                    || owner.IsMarked("Alarm")))
+                || code.CallersOf(owner).Any(call =>
+                    seen.Add(call) && IsCopy(code.Origins.AtCall(origin, call), code.OwnerOf(call), code, seen)));
+
+    private static IEnumerable<(ISymbol Owner, IOperation Operation)> StepsOf(CommandCode code) => code.Steps.Concat(
+        from query in code.Machine.Queries
+        from step in code.Project.BodyOf(query).DescendantsAndSelf()
+        select ((ISymbol)query, step));
 
     private static bool Compares(IOperation step, Project project) => step switch
     {

@@ -50,8 +50,12 @@ public sealed class ResponseAnalyzer : DiagnosticAnalyzer
         /// <summary>The JSON options are set at run time, so any use of such a setting counts for all.</summary>
         private readonly Lazy<HashSet<string>> _settings = new(() =>
         [
-            .. project.Trees.SelectMany(static tree => tree.GetRoot().DescendantTokens()).Select(static it => it.Text)
-                .Where(static it => it is "IncludeFields" or "PolymorphismOptions" or "InferClosedTypePolymorphism"),
+            .. from tree in project.Trees
+               from token in tree.GetRoot().DescendantTokens()
+               where token.Text is "IncludeFields" or "PolymorphismOptions" or "InferClosedTypePolymorphism"
+                   or "Converters" or "ConfigureForNodaTime"
+               where token.Parent?.FirstAncestorOrSelf<AttributeSyntax>()?.Name.ToString() is not "JsonPolymorphic"
+               select token.Text,
         ]);
 
         internal void Check(SyntaxNodeAnalysisContext context)
@@ -76,40 +80,50 @@ public sealed class ResponseAnalyzer : DiagnosticAnalyzer
                 return [];
             }
 
-            if (type is INamedTypeSymbol { IsTupleType: true, Arity: > 0 }
-                && !_settings.Value.Contains("IncludeFields"))
-            {
-                return [$"the items of '{type}', because System.Text.Json writes a tuple as {{}}. Return a record."];
-            }
-
-            if (type.ItemType() is { } item)
-            {
-                return FindGaps(item, isRoot: false, seen);
-            }
-
-            return project.Declares(type) || project.IsLibrary(type)
-                ? FindGapsInObject(type, isRoot, seen)
+            return FindOwnGap(type) is { } gap ? [gap]
+                : type.ItemType() is { } item ? FindGaps(item, isRoot: false, seen)
+                : project.Declares(type) || project.IsLibrary(type) ? FindGapsInObject(type, isRoot, seen)
                 : ((type as INamedTypeSymbol)?.TypeArguments ?? []).SelectMany(it => FindGaps(it, isRoot: false, seen));
         }
+
+        private string? FindOwnGap(ITypeSymbol type) => type switch
+        {
+            INamedTypeSymbol { IsTupleType: true, Arity: > 0 } when !Sets("IncludeFields") =>
+                $"the items of '{type}', because System.Text.Json writes a tuple as {{}}. Copy them into a record "
+                + "where you return them, and leave the stored tuple as it is.",
+            _ when IsOpaque(type) && !Sets("Converters") && !Sets("ConfigureForNodaTime") =>
+                $"the value of '{type}', which System.Text.Json cannot read. Add a converter to its options.",
+            _ when type.ItemType() is not null && MembersOf(type).FirstOrDefault(IsData) is { } other =>
+                $"'{other.Label()}', because System.Text.Json writes only the items of an IEnumerable.",
+            _ => null,
+        };
+
+        /// <summary>Whether a collection's member holds something other than its items.</summary>
+        private bool IsData(ISymbol member) => project.Declares(member)
+            && member.ContainingType.GetMembers().OfType<IFieldSymbol>()
+                .Any(it => member.Is(it.AssociatedSymbol ?? it) && it.Type.ItemType() is null);
+
+        private bool IsOpaque(ITypeSymbol type) =>
+            type.FullName() is "System.Numerics.BigInteger" or "System.Net.IPAddress"
+                or "System.Collections.Generic.PriorityQueue"
+            || (type.ItemType() is null && !type.GetMembers().Any(static it => it.Attribute("JsonInclude") is not null)
+                && !MembersOf(type).Any() && type.IsValueType && (project.IsLibrary(type) || (project.Declares(type)
+                    && type.GetMembers().Any(static it => it is IFieldSymbol { IsStatic: false }))));
 
         private IEnumerable<string> FindGapsInObject(ITypeSymbol type, bool isRoot, HashSet<ISymbol?> seen)
         {
             ISymbol[] own = [.. MembersOf(type)];
-            ISymbol[] added =
-            [
-                .. project.SubclassesOf(type).Where(it => !it.IsAbstract && Enumeration.Of(type, project) is null)
-                    .SelectMany(MembersOf).Where(it => own.All(known => known.Name != it.Name)),
-            ];
-            if (added.Length > 0 && !isRoot && !ListsSubclasses(type))
+            INamedTypeSymbol[] subclasses =
+                [.. project.SubclassesOf(type).Where(it => !it.IsAbstract && Enumeration.Of(type, project) is null)];
+            ISymbol[] added = [.. subclasses.SelectMany(MembersOf).Where(it => own.All(old => old.Name != it.Name))];
+            if (FindSubclassGap(type, subclasses, isRoot ? null : added.FirstOrDefault()) is { } unlisted)
             {
-                yield return $"'{added[0].Label()}', because System.Text.Json writes only the members of "
-                    + $"'{type.Name}'. List its subclasses with [JsonDerivedType], or mark that member [JsonIgnore].";
+                yield return unlisted;
             }
 
             foreach (ISymbol member in own.Concat(added).Where(static it => it.Attribute("JsonConverter") is null))
             {
-                if (member is IFieldSymbol && member.Attribute("JsonInclude") is null
-                    && !_settings.Value.Contains("IncludeFields"))
+                if (member is IFieldSymbol && member.Attribute("JsonInclude") is null && !Sets("IncludeFields"))
                 {
                     yield return $"'{member.Label()}', because System.Text.Json writes no fields. Mark it "
                         + "[JsonInclude] or [JsonIgnore].";
@@ -123,9 +137,33 @@ public sealed class ResponseAnalyzer : DiagnosticAnalyzer
             }
         }
 
-        private bool ListsSubclasses(ITypeSymbol type) =>
-            (type.Attribute("JsonDerivedType") ?? type.Attribute("JsonPolymorphic")) is not null
-            || _settings.Value.Any(static it => it.Contains("Polymorphism"));
+        /// <param name="lost">A member that only a list of the subclasses would put into the response.</param>
+        private string? FindSubclassGap(ITypeSymbol type, INamedTypeSymbol[] subclasses, ISymbol? lost)
+        {
+            if (Sets("PolymorphismOptions") || Sets("InferClosedTypePolymorphism"))
+            {
+                return null;
+            }
+
+            if ((type.Attribute("JsonDerivedType") ?? type.Attribute("JsonPolymorphic")) is not null)
+            {
+                return subclasses.FirstOrDefault(it => !Lists(type, it)) is { } unlisted
+                    ? $"'{unlisted.Name}', because '{type.Name}' does not list it with [JsonDerivedType]."
+                    : null;
+            }
+
+            return lost is null ? null
+                : $"'{lost.Label()}', because System.Text.Json writes only the members of '{type.Name}'. List its "
+                    + "subclasses with [JsonDerivedType], or mark that member [JsonIgnore].";
+        }
+
+        private bool Sets(string setting) => _settings.Value.Contains(setting);
+
+        private static bool Lists(ITypeSymbol type, ITypeSymbol subclass) =>
+            type.Attributes("JsonDerivedType").Any(
+                it => subclass.Is(it.ConstructorArguments.FirstOrDefault().Value as ISymbol))
+            || type.Attribute("JsonPolymorphic")?.NamedArguments.Any(
+                static it => it.Key is "InferClosedTypePolymorphism" or "UnknownDerivedTypeHandling") == true;
 
         private bool HasOwnConverter(ITypeSymbol type) => project.Types.Any(it =>
             it.BaseType is { Name: "JsonConverter", Arity: 1 } converter && converter.TypeArguments[0].Is(type));

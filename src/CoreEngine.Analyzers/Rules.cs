@@ -97,6 +97,11 @@ internal static class Rules
         "'{0}' in '{1}' keeps a stored field's initial object, but commands and queries get copies of the field. Read "
         + "the field at each use.");
 
+    internal static readonly DiagnosticDescriptor ComparedCopy = Reworded(
+        Identity,
+        "'{0}' in '{1}' compares an object or a record's collection by reference, but rows, fields and arguments are "
+        + "copies. Compare keys, enum values or the items.");
+
     internal static readonly ImmutableArray<DiagnosticDescriptor> All =
     [
         Failure, Clock, Randomness, HashCode, Concurrency, InputOutput, Culture, OutsideState, HashOrder, LateRejection,

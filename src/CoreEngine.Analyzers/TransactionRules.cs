@@ -15,6 +15,11 @@ internal static class TransactionRules
             Rules.StaleCapture, it.Operation.Syntax.GetLocation(), it.Operation.Text(), it.Owner.Label())
         {
             IsCertain = CommandsChange(((IAssignmentOperation)it.Operation).Value, code),
+        }))
+        .Concat(IdentityRules.FindComparedCopies(code).Select(static it => new Finding(
+            Rules.ComparedCopy, it.Operation.Syntax.GetLocation(), it.Operation.Text(), it.Owner.Label())
+        {
+            IsCertain = true,
         }));
 
     /// <summary>A method that commands share may change a table only for them, so a call of it is no error.</summary>
@@ -46,24 +51,35 @@ internal static class TransactionRules
             {
                 yield return new(Rules.OutsideTransaction, step.Syntax.GetLocation(), outside.Name, owner.Label())
                 {
-                    IsCertain = code.Machine.Queries.Select(code.Project.BodyOf)
-                        .Any(query => Uses(query, outside, code.Project, [])),
+                    IsCertain = Assigns(step, outside) && QueriesOnlyRead(outside, code),
                 };
             }
         }
     }
 
-    /// <summary>A query that uses what only the leader has changed answers differently on each replica.</summary>
-    private static bool Uses(IOperation? body, ISymbol member, Project project, HashSet<IOperation> seen) =>
-        body is not null && seen.Add(body) && body.DescendantsAndSelf().Any(step =>
-            member.Is(step.Symbol()) || Uses(project.CodeOf(step), member, project, seen));
+    /// <summary>Whether it changes the member or its items directly, and not inside a service.</summary>
+    private static bool Assigns(IOperation step, ISymbol member) => Changes.TargetsOf(step).Any(target =>
+        member.Is(target.Symbol()) || (target.Symbol() is null or IPropertySymbol { IsIndexer: true }
+            && member.Is(target.Receiver().Symbol())));
 
-    /// <summary>Whether a command changes a stored field that the value mentions.</summary>
+    /// <summary>A query then answers differently on each replica. A member that queries fill too is a cache.</summary>
+    private static bool QueriesOnlyRead(ISymbol member, CommandCode code)
+    {
+        HashSet<IOperation> seen = [];
+        IOperation[] steps = [.. code.Machine.Queries.Select(code.Project.BodyOf).SelectMany(Reach)];
+        return steps.Any(it => member.Is(it.Symbol()) && it.Parent is not INameOfOperation)
+            && !steps.Any(it => Assigns(it, member));
+
+        IEnumerable<IOperation> Reach(IOperation? body) => body is null || !seen.Add(body) ? []
+            : body.DescendantsAndSelf().SelectMany(step => Reach(code.Project.CodeOf(step)).Prepend(step));
+    }
+
+    /// <summary>Whether a command changes a stored field whose whole object the value is built around.</summary>
     private static bool CommandsChange(IOperation value, CommandCode code)
     {
         var changes = new Changes(code.Project);
         return code.Steps.SelectMany(step => changes.Own(step.Operation)).Where(Machine.IsStateProperty)
-            .Any(field => value.UsesOf(field).Any(static use => !use.Type.IsTable()));
+            .Any(field => value.UsesOf(field).Any(static use => use.Parent is IArgumentOperation && !use.Type.IsTable()));
     }
 
     /// <summary>Recognizes <c>GetOrAdd</c>, and an item that is stored after a search for its value.</summary>

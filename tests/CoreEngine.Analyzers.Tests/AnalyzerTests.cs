@@ -75,8 +75,12 @@ public class AnalyzerTests
     }
 
     [Fact]
-    public async Task A_project_that_configures_its_json_may_return_fields_and_subclasses() => Assert.Empty(
-        await AnalyzeAsync($"{Read("Responses.txt")} enum Settings {{ IncludeFields, PolymorphismOptions }}", ""));
+    public async Task A_project_that_configures_its_json_may_return_fields_and_subclasses()
+    {
+        const string Settings = "enum Settings { IncludeFields, PolymorphismOptions, Converters }";
+        Diagnostic left = Assert.Single(await AnalyzeAsync(Read("Responses.txt") + Settings, ""));
+        Assert.Contains("Page.Total", left.GetMessage(CultureInfo.InvariantCulture), StringComparison.Ordinal);
+    }
 
     [Fact]
     public async Task Migrations_in_an_initializer_are_no_state() => Assert.Empty(await AnalyzeAsync(

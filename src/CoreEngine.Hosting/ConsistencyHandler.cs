@@ -41,8 +41,8 @@ internal sealed class ConsistencyHandler(ConsistencyHandler.Requests requests) :
         string? problem = call.Context.JoinReply(call.Sent, string.Join('.', tokens)) is { } cause
             ? $"{cause}. Call AddCoreEngineConsistency only on clients for services of this cluster."
             : call.IsLate && requests.Current is not null
-            ? "the request's own response had started. Make the call before you write the body, or with a client "
-                + "without AddCoreEngineConsistency."
+            ? "the request's own response had started. The call itself has run. Make it before you write the body, "
+                + "or with a client without AddCoreEngineConsistency."
             : null;
         if (problem is null)
         {

@@ -30,7 +30,7 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next)
         StringValues given = http.Request.Headers[Header];
         http.Response.OnStarting(() =>
         {
-            if (context.Send(isAsked: given.Count > 0) is { } token)
+            if (context.Send(isAsked: given.Count > 0, isFinal: !IsConnection(http)) is { } token)
             {
                 http.Response.Headers[Header] = token;
             }
@@ -50,6 +50,11 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next)
 
         await next(http).ConfigureAwait(false);
     }
+
+    /// <summary>A browser cannot read the headers of these, so their context serves only the connection itself.
+    /// </summary>
+    private static bool IsConnection(HttpContext http) => http.WebSockets.IsWebSocketRequest
+        || http.Response.ContentType?.StartsWith("text/event-stream", StringComparison.OrdinalIgnoreCase) == true;
 
     /// <summary>Keeps caches from answering a token with an older page.</summary>
     /// <remarks>It runs before all other middleware, because the response cache may precede ours, and stores the Vary

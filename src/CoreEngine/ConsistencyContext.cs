@@ -200,13 +200,14 @@ public sealed class ConsistencyContext(ClusterId cluster)
         }
     }
 
-    /// <summary>Returns the text for a response, or null. Observing a result throws from now on.</summary>
+    /// <summary>Returns the text for a response, or null.</summary>
     /// <param name="isAsked">The request had a token.</param>
-    internal string? Send(bool isAsked)
+    /// <param name="isFinal">Observing a result throws from now on.</param>
+    internal string? Send(bool isAsked, bool isFinal)
     {
         lock (_lock)
         {
-            IsSent = true;
+            IsSent = isFinal;
             return isAsked || IsUsed ? ToString() : null;
         }
     }
@@ -314,7 +315,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
         {
             throw new InvalidOperationException(
                 "The response has started, so the client's token cannot include this result. The call itself has run. "
-                + "Observe results before you write the body. For a stream, use a new ConsistencyContext.");
+                + "Observe results before you write the body. For a long body, use a new ConsistencyContext.");
         }
 
         IsUsed = true;

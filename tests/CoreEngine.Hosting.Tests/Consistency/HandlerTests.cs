@@ -79,6 +79,7 @@ public sealed class HandlerTests : IAsyncLifetime
             "own response had started",
             await browser.GetStringAsync(new Uri("/late", UriKind.Relative)),
             StringComparison.Ordinal);
+        Assert.Empty(await browser.GetStringAsync(new Uri("/late?type=text/event-stream", UriKind.Relative)));
     }
 
     private static HostCluster Create() => new(1, static engine =>
@@ -114,8 +115,9 @@ public sealed class HandlerTests : IAsyncLifetime
                 return Results.Text(error.Message, statusCode: StatusCodes.Status502BadGateway);
             }
         });
-        app.MapGet("/late", async (HttpResponse response, IHttpClientFactory clients) =>
+        app.MapGet("/late", async (string? type, HttpResponse response, IHttpClientFactory clients) =>
         {
+            response.ContentType = type;
             await response.StartAsync();
             using HttpClient next = clients.CreateClient("next");
             var write = new Uri($"{app.Urls.Single()}/write/1");

@@ -93,7 +93,7 @@ public sealed class SqlEffectSink : IEffectSink
                 await OpenAsync(connection, cancellationToken).ConfigureAwait(false);
                 DbTransaction transaction = await connection
                     .BeginTransactionAsync(IsolationLevel.ReadCommitted, cancellationToken).ConfigureAwait(false);
-                var guard = new TransactionGuard(connection, transaction, cancellationToken);
+                var guard = new TransactionGuard(connection, transaction, _connect, cancellationToken);
                 await using (transaction.ConfigureAwait(false))
                 await using (guard.ConfigureAwait(false))
                 {

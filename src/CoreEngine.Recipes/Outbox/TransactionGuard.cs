@@ -14,8 +14,10 @@ namespace CoreEngine.Recipes.Outbox;
 /// <remarks>An XA transaction refuses DDL, and all statements after a rollback. Galera has none. There, the later
 /// statements form a new transaction, which is rolled back if a marker row from the start is missing. A savepoint would
 /// also vanish in an implicit commit, after which the rest must not be undone.</remarks>
+/// <param name="connect">Creates another connection, which ends a session that cannot be rolled back.</param>
 internal sealed class TransactionGuard(
-    DbConnection connection, DbTransaction transaction, CancellationToken cancellationToken) : IAsyncDisposable
+    DbConnection connection, DbTransaction transaction, Func<DbConnection> connect, CancellationToken cancellationToken)
+    : IAsyncDisposable
 {
     private const string MarkerSource = "transaction";
     private const string NotSupported = "42000";
@@ -44,8 +46,8 @@ internal sealed class TransactionGuard(
         try
         {
             _ = await RunAsync(
-                $"COMMIT; SET TRANSACTION ISOLATION LEVEL READ COMMITTED; XA START '{_id}'", cancellationToken)
-                .ConfigureAwait(false);
+                $"COMMIT; SET TRANSACTION ISOLATION LEVEL READ COMMITTED; XA START '{_id}'; DO GET_LOCK('{_id}', 0)",
+                cancellationToken).ConfigureAwait(false);
         }
         catch (DbException error) when (error.SqlState is NotSupported)
         {
@@ -59,7 +61,9 @@ internal sealed class TransactionGuard(
     {
         if (_isInXa)
         {
-            _ = await RunAsync($"XA END '{_id}'; XA COMMIT '{_id}' ONE PHASE", cancellationToken).ConfigureAwait(false);
+            _ = await RunAsync(
+                $"XA END '{_id}'; XA COMMIT '{_id}' ONE PHASE; DO RELEASE_LOCK('{_id}')", cancellationToken)
+                .ConfigureAwait(false);
             _isInXa = false;
         }
         else if (_hasMarker)
@@ -82,25 +86,59 @@ internal sealed class TransactionGuard(
     {
         if (_isInXa)
         {
-            await TryRunAsync($"XA END '{_id}'").ConfigureAwait(false);
-            await TryRunAsync($"XA ROLLBACK '{_id}'").ConfigureAwait(false);
+            await RollBackAsync().ConfigureAwait(false);
         }
-        else if (_hadAutocommit)
+        else if (_hadAutocommit && connection.State == ConnectionState.Open)
         {
             // Turning autocommit on would commit whatever is still open.
-            await TryRunAsync("ROLLBACK; SET autocommit = 1").ConfigureAwait(false);
+            _ = await RunAsync("ROLLBACK; SET autocommit = 1", default).ConfigureAwait(false);
         }
     }
 
-    private async Task TryRunAsync(string sql)
+    private async Task RollBackAsync()
+    {
+        foreach (string sql in (string[])[$"XA END '{_id}'", $"XA ROLLBACK '{_id}'", $"DO RELEASE_LOCK('{_id}')"])
+        {
+            try
+            {
+                _ = await RunAsync(sql, default).ConfigureAwait(false);
+            }
+            catch (DbException error) when (error.SqlState is ['X', 'A', ..])
+            {
+                // The transaction has passed this step already, as after a deadlock.
+            }
+            catch (Exception error) when (error is DbException or InvalidOperationException)
+            {
+                await KillAsync().ConfigureAwait(false);
+                return;
+            }
+        }
+    }
+
+    /// <summary>A handler that closes the connection or leaves a reader open would put the session into the pool with
+    /// its transaction. The named lock finds that session, unless it has been reset or has ended.</summary>
+    [SuppressMessage("Security", "CA2100", Justification = "only a GUID and a number are inserted")]
+    private async Task KillAsync()
     {
         try
         {
-            _ = connection.State == ConnectionState.Open ? await RunAsync(sql, default).ConfigureAwait(false) : null;
+            DbConnection other = connect();
+            await using (other.ConfigureAwait(false))
+            {
+                await (other.State == ConnectionState.Open ? Task.CompletedTask : other.OpenAsync())
+                    .ConfigureAwait(false);
+                using DbCommand command = other.CreateCommand();
+                command.CommandText = $"SELECT IS_USED_LOCK('{_id}')";
+                if (await command.ExecuteScalarAsync().ConfigureAwait(false) is { } session and not DBNull)
+                {
+                    command.CommandText = FormattableString.Invariant($"KILL {session}");
+                    _ = await command.ExecuteNonQueryAsync().ConfigureAwait(false);
+                }
+            }
         }
-        catch (DbException error) when (error.SqlState is ['X', 'A', ..])
+        catch (DbException)
         {
-            // The XA transaction has passed this step already, as after a deadlock.
+            // The server is down, or the pool has handed out that very session. The batch's own error is reported.
         }
     }
 

@@ -30,6 +30,8 @@ internal sealed class MariaDbServer(bool isGalera = false) : IAsyncDisposable
     /// <summary>The parent of bin and sbin, which <c>./build.sh postgres</c> provides.</summary>
     internal static string? Prefix => Environment.GetEnvironmentVariable("COREENGINE_MARIADB");
 
+    internal bool ResetsSessions { get; init; } = true;
+
     internal async Task StartAsync()
     {
         string script = Path.Combine(_directory, "init.sql");
@@ -61,7 +63,7 @@ internal sealed class MariaDbServer(bool isGalera = false) : IAsyncDisposable
 
     internal MySqlConnection Connect(string user, bool usesAffectedRows = false) => new(
         $"Server=127.0.0.1;Port={_port};Database=shop;User={user};Password={_password};SslMode=None;"
-        + $"UseAffectedRows={usesAffectedRows}");
+        + $"UseAffectedRows={usesAffectedRows};ConnectionReset={ResetsSessions}");
 
     /// <summary>Runs statements as the owner, and returns the first value of the result.</summary>
     [SuppressMessage("Security", "CA2100", Justification = "the tests' own SQL")]

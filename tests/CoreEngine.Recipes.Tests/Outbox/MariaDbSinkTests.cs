@@ -56,6 +56,26 @@ public class MariaDbSinkTests
         Assert.Equal("40001", Assert.IsAssignableFrom<DbException>(deadlock).SqlState);
     }
 
+    /// <summary>Without a reset, the next user of the session would write into the abandoned transaction.</summary>
+    [MariaDbTheory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public async Task No_session_keeps_a_transaction_that_its_handler_has_blocked(bool leavesReader, bool resets)
+    {
+        await using var server = new MariaDbServer { ResetsSessions = resets };
+
+        await DeliverAsync(server, async own =>
+        {
+            await using DbCommand query = own.Connection!.CreateCommand();
+            (query.Transaction, query.CommandText) = (own, "SELECT 1");
+            await (leavesReader ? query.ExecuteReaderAsync() : own.Connection.CloseAsync());
+        });
+
+        Assert.Equal(0L, Convert.ToInt64(await server.ExecuteAsync("SELECT @@in_transaction"), null));
+    }
+
     /// <summary>The server ends the transaction unknown to the driver: a deadlock rolls it back, and DDL commits it.
     /// </summary>
     [MariaDbTheory]

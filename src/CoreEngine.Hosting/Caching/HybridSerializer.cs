@@ -72,9 +72,14 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json, byte[]? mark = 
             return;
         }
 
+        byte[] bytes = JsonSerializer.SerializeToUtf8Bytes(value, json);
+        if (mark is not null && json.Kind != JsonTypeInfoKind.None)
+        {
+            JsonRoundTrip.Verify(bytes, json);
+        }
+
         target.Write(mark);
-        using var writer = new Utf8JsonWriter(target);
-        JsonSerializer.Serialize(writer, value, json);
+        target.Write(bytes);
     }
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "it throws if reflection is turned off")]
@@ -88,51 +93,10 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json, byte[]? mark = 
             UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
             RespectRequiredConstructorParameters = true,
             TypeInfoResolver = JsonSerializerOptions.Default.TypeInfoResolver!
-                .WithAddedModifier(RestoreReadOnlyMembers).WithAddedModifier(RequireWrittenMembers)
-                .WithAddedModifier(RefuseSubclasses),
+                .WithAddedModifier(RequireWrittenMembers).WithAddedModifier(JsonRoundTrip.RefuseSubclasses),
         };
         options.MakeReadOnly(populateMissingResolver: true);
         return options.GetTypeInfo<T>();
-    }
-
-    /// <summary>System.Text.Json writes a member without a public setter, and then reads nothing into it.</summary>
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "the default options need reflection anyway")]
-    private static void RestoreReadOnlyMembers(JsonTypeInfo type)
-    {
-        foreach (JsonPropertyInfo member in type.Properties.Where(static it => it is { Get: not null, Set: null }))
-        {
-            member.Set = member.AttributeProvider switch
-            {
-                _ when member.AssociatedParameter is not null || member.IsExtensionData => null,
-                FieldInfo field => field.SetValue,
-                PropertyInfo { SetMethod: not null } property => property.SetValue,
-                PropertyInfo property when property.DeclaringType!.GetField(
-                    $"<{property.Name}>k__BackingField", BindingFlags.Instance | BindingFlags.NonPublic) is { } field =>
-                    field.SetValue,
-                _ => null,
-            };
-        }
-    }
-
-    /// <summary>A subclass would come back as the declared class. That is right only for a proxy, as of an ORM.
-    /// </summary>
-    private static void RefuseSubclasses(JsonTypeInfo type)
-    {
-        if (type is not { Kind: JsonTypeInfoKind.Object, Type.IsSealed: false, PolymorphismOptions: null })
-        {
-            return;
-        }
-
-        type.OnSerializing += value =>
-        {
-            if (value.GetType() is var actual && actual != type.Type
-                && !(actual.Assembly.IsDynamic && actual.BaseType == type.Type))
-            {
-                throw new NotSupportedException(
-                    $"A {actual} would be read back as {type.Type}. List it on that type with [JsonDerivedType], and "
-                    + "give it a name there.");
-            }
-        };
     }
 
     private static void RequireWrittenMembers(JsonTypeInfo type)

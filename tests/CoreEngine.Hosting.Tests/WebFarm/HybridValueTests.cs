@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Collections.ObjectModel;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -11,15 +12,21 @@ namespace CoreEngine.Hosting.Tests.WebFarm;
 public sealed class HybridValueTests
 {
     [SimulatedFact]
-    public async Task Members_without_a_public_setter_come_back()
+    public async Task A_value_is_cached_only_if_its_members_come_back()
     {
         await using Instances farm = await Instances.StartAsync(1);
-        await farm.Cache(1).SetAsync("k", new Basket().Fill());
+        HybridCache cache = farm.Cache(1);
 
-        Basket copy = await farm.Cache(1).GetOrCreateAsync<Basket>("k", static _ => throw new TimeoutException());
+        await AssertUncachedAsync(cache, new Basket().Pay(), "$.Total");
+        await AssertUncachedAsync(cache, new Basket { Items = { "tea" } }, "$.Items");
+        await AssertUncachedAsync(cache, new Basket().Note(), "$.Notes");
+        await AssertUncachedAsync(cache, new Stack<int>([1, 2]), "another value");
+        await AssertUncachedAsync<Shape>(cache, new Circle(), "[JsonDerivedType]");
 
-        Assert.Equal((7, 3, 1), (copy.Total, copy.Weight.Grams, copy.Count));
-        Assert.Equal(["tea"], copy.Items);
+        await cache.SetAsync("k", new Invoice(5));
+        Invoice copy = await cache.GetOrCreateAsync<Invoice>("k", static _ => throw new TimeoutException());
+        Assert.Equal([10], copy.Sums);
+        Assert.Contains("EUR", copy.Currencies);
     }
 
     [SimulatedFact]
@@ -41,6 +48,14 @@ public sealed class HybridValueTests
         Assert.Contains("[JsonDerivedType]", refused.Message, StringComparison.Ordinal);
     }
 
+    private static async Task AssertUncachedAsync<T>(HybridCache cache, T value, string cause)
+        where T : class
+    {
+        Assert.Same(value, await cache.GetOrCreateAsync<T>("k", _ => new(value)));
+        var refused = await Assert.ThrowsAsync<NotSupportedException>(() => cache.SetAsync("k", value).AsTask());
+        Assert.Contains(cause, refused.Message, StringComparison.Ordinal);
+    }
+
     private record Price(int Cents);
 
     private sealed record Discount(int Cents, int Off) : Price(Cents);
@@ -50,25 +65,39 @@ public sealed class HybridValueTests
 
     private sealed record Card(string Digits) : Payment;
 
-    private readonly struct Weight(int grams)
+    [JsonDerivedType(typeof(Circle))]
+    private record Shape;
+
+    private sealed record Circle : Shape;
+
+    private sealed record Invoice(int Net)
     {
-        public int Grams { get; } = grams;
+        public ReadOnlyCollection<int> Sums { get; } = new([Net * 2]);
+
+        public HashSet<string> Currencies { get; } = new(StringComparer.OrdinalIgnoreCase) { "eur" };
+
+        public string Reference => $"{Net}-{Guid.NewGuid()}";
     }
 
     private sealed class Basket
     {
-        public int Total { get; private set; }
+        private readonly List<string> _notes = [];
 
-        public Weight Weight { get; private set; }
+        public int Total { get; private set; }
 
         public List<string> Items { get; } = [];
 
-        public int Count => Items.Count;
+        public IReadOnlyList<string> Notes => _notes;
 
-        internal Basket Fill()
+        internal Basket Pay()
         {
-            (Total, Weight) = (7, new(3));
-            Items.Add("tea");
+            Total = 7;
+            return this;
+        }
+
+        internal Basket Note()
+        {
+            _notes.Add("ring twice");
             return this;
         }
     }

@@ -9,6 +9,7 @@ using CoreEngine.Hosting;
 using CoreEngine.IO;
 using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace CoreEngine.Yjs.Rooms;
 
@@ -74,6 +75,24 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             KeepAliveInterval = TimeSpan.FromSeconds(15),
             KeepAliveTimeout = TimeSpan.FromSeconds(60),
         });
+    }
+
+    /// <summary>The request's own services would answer from what they have loaded, as a DbContext does.</summary>
+    private static async Task<YjsAccess> AskAgainAsync(
+        Func<HttpContext, string, ValueTask<YjsAccess>> authorize, HttpContext context, string name)
+    {
+        IServiceProvider own = context.RequestServices;
+        AsyncServiceScope scope = own.CreateAsyncScope();
+        try
+        {
+            context.RequestServices = scope.ServiceProvider;
+            return await authorize(context, name).ConfigureAwait(false);
+        }
+        finally
+        {
+            context.RequestServices = own;
+            await scope.DisposeAsync().ConfigureAwait(false);
+        }
     }
 
     private (int, string)? CheckRequest(HttpContext context)
@@ -185,13 +204,15 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return;
         }
 
+        Task<YjsAccess> answer = Task.FromResult(access);
         try
         {
-            do
+            while (access == await answer.WaitAsync(options.Timeouts.Callback, Ambient.Time, CancellationToken.None)
+                .ConfigureAwait(false))
             {
                 await Ambient.Delay(options.Timeouts.Access, ended).ConfigureAwait(false);
+                answer = AskAgainAsync(authorize, context, name);
             }
-            while (await authorize(context, name).ConfigureAwait(false) == access);
         }
         catch (Exception error) when (!ended.IsCancellationRequested)
         {
@@ -201,6 +222,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
 
         AwaitRenewal(hash);
         outbox.Close(new(CloseReason.Unavailable, "Access has changed. Connect again."));
+        _ = await answer.ConfigureAwait(false);
     }
 
     /// <summary>A connection must not outlive its login. The page reconnects, and is then authorized again.</summary>

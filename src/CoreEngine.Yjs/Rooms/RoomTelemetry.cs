@@ -74,8 +74,8 @@ internal sealed partial class RoomTelemetry : IDisposable
         + "call will be repeated with the whole room.")]
     internal partial void CallbackFailed(Exception error, string room);
 
-    [LoggerMessage(5207, LogLevel.Warning, "Authorize threw when it was asked again about a connection to room "
-        + "'{Room}', so that connection is closed.")]
+    [LoggerMessage(5207, LogLevel.Warning, "Authorize threw or timed out when it was asked again about a connection "
+        + "to room '{Room}', so that connection is closed.")]
     internal partial void AuthorizeFailed(Exception error, string room);
 
     [LoggerMessage(EventId = 5200, Message = "Closed a connection to room '{Room}' ({Reason}): {Detail}")]

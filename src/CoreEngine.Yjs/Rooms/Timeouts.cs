@@ -21,6 +21,6 @@ internal sealed record Timeouts(TimeSpan Close, TimeSpan Peer, TimeSpan Renewal)
     /// <summary>Before asking Authorize about a connection again.</summary>
     internal TimeSpan Access { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>For the application's Seed and OnChange.</summary>
+    /// <summary>For the application's Seed and OnChange, and a repeated Authorize.</summary>
     internal TimeSpan Callback { get; init; } = TimeSpan.FromSeconds(30);
 }

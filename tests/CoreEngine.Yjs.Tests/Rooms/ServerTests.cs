@@ -1,6 +1,7 @@
 // Goal: an application can seed, change and watch its rooms, close connections and keep history. Method: the public
 // API, beside clients on real sockets.
 using System;
+using System.Collections.Generic;
 using System.Collections.Concurrent;
 using System.IO;
 using System.Linq;
@@ -246,6 +247,27 @@ public sealed class ServerTests
         await bob.SyncAsync();
 
         static bool IsBob(Microsoft.AspNetCore.Http.HttpContext context) => context.Request.Query["user"] == "bob";
+    }
+
+    [Fact]
+    public async Task A_connection_ends_if_its_repeated_authorization_hangs()
+    {
+        (List<IServiceProvider> scopes, TaskCompletionSource<YjsAccess> never) = ([], new());
+        await using Site site = await Site.StartAsync(
+            1,
+            new()
+            {
+                Authorize = (context, _) =>
+                {
+                    scopes.Add(context.RequestServices);
+                    return scopes.Count == 1 ? new(YjsAccess.ReadWrite) : new(never.Task);
+                },
+            },
+            Site.Patient with { Access = TimeSpan.FromMilliseconds(20), Callback = TimeSpan.FromMilliseconds(20) });
+
+        Assert.Equal(1013, await (await site.ConnectAsync(1, "room")).ReadUntilClosedAsync());
+        Assert.NotSame(scopes[0], scopes[1]);
+        never.SetResult(YjsAccess.Denied);
     }
 
     [Fact]

@@ -80,6 +80,19 @@ public class SqliteMachineTests
         Assert.Equal(32, row.Reply.Length);
     }
 
+    [SimulatedTheory]
+    [InlineData("PRAGMA foreign_keys = ON", true, true)]
+    [InlineData("PRAGMA Foreign_Keys = on", false, false)]
+    [InlineData("CREATE TABLE u AS SELECT datetime('2024-01-01 10:00', 'utc') t", true, true)]
+    public async Task A_new_group_starts_if_its_schema_gets_what_it_asks_for(string sql, bool hasKeys, bool starts)
+    {
+        await using HostCluster cluster = ClusterOf(1, new SqlScript($"{Tokens}; {sql}") { HasForeignKeys = hasKeys });
+        await cluster.StartAsync(1);
+        await Ambient.Delay(5000);
+
+        Assert.Equal(starts, cluster.Group<ScriptedSql>().Group.Fault is null);
+    }
+
     /// <summary>The group begins with a function of its own, which the engine leaves alone, as if it were older.
     /// </summary>
     [SimulatedFact]
@@ -244,9 +257,12 @@ internal sealed class SqlScript(string schema)
 
     internal bool HasOwnRandom { get; set; }
 
+    internal bool HasForeignKeys { get; init; } = true;
+
     internal SqliteConnection Connect(string directory)
     {
-        var connection = new SqliteConnection($"Data Source={directory}/state.db;Pooling=false");
+        var connection =
+            new SqliteConnection($"Data Source={directory}/state.db;Pooling=false;Foreign Keys={HasForeignKeys}");
         if (HasOwnRandom)
         {
             connection.CreateFunction("randomblob", static (int length) => new byte[length]);

@@ -63,7 +63,10 @@ internal sealed class CommandRunner : IDisposable
 
     /// <summary>After the schema: whether it got a time, or a random value that anyone can compute.</summary>
     internal bool HasUsedPlaceholder =>
-        _hooks?.Functions is { Random.HasDrawnPublicValue: true } or { Impure.Count: > 0 };
+        _hooks?.Functions is { Random.HasDrawnPublicValue: true } or { HasReadClock: true };
+
+    /// <inheritdoc cref="SqlHooks.AsksForForeignKeys"/>
+    internal bool AsksForForeignKeys => _hooks is { AsksForForeignKeys: true };
 
     /// <inheritdoc cref="SqlHooks.Writes"/>
     internal (int Changes, long Rows) Writes =>

@@ -75,6 +75,9 @@ internal sealed unsafe class SqlFunctions : IDisposable
     /// <summary>The date functions that were asked for the clock or the time zone since the command began.</summary>
     internal HashSet<string> Impure { get; } = new(StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>Since the command began.</summary>
+    internal bool HasReadClock { get; private set; }
+
     /// <summary>The next command belongs to the same log entry as the last, and continues its random numbers.</summary>
     internal bool ContinuesEntry { get; set; }
 
@@ -90,7 +93,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
             Random.Start(context);
         }
 
-        ContinuesEntry = false;
+        (ContinuesEntry, HasReadClock) = (false, false);
         Impure.Clear();
     }
 
@@ -181,8 +184,12 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private static bool IsZone(nint value) =>
         Ascii.EqualsIgnoreCase(Word(value), "localtime"u8) || Ascii.EqualsIgnoreCase(Word(value), "utc"u8);
 
-    private string Now() => new CommandContext(0, 0, ulong.Min(_command!.Value.Context.Stamp, LastStampOfYear9999))
-        .Time.ToString("yyyy-MM-dd HH:mm:ss.fff", CultureInfo.InvariantCulture);
+    private string Now()
+    {
+        HasReadClock = true;
+        return new CommandContext(0, 0, ulong.Min(_command!.Value.Context.Stamp, LastStampOfYear9999))
+            .Time.ToString("yyyy-MM-dd HH:mm:ss.fff", CultureInfo.InvariantCulture);
+    }
 
     private void RecordImpurity(string name, ReadOnlySpan<nint> values)
     {

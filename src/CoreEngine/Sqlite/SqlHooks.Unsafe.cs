@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Data.Common;
 using System.Linq;
 using System.Runtime.InteropServices;
+using System.Text;
 using static CoreEngine.Sqlite.Sqlite3;
 
 namespace CoreEngine.Sqlite;
@@ -112,6 +113,9 @@ internal sealed unsafe class SqlHooks : IDisposable
 
     internal List<string> DroppedTables { get; } = [];
 
+    /// <summary>The command has turned foreign keys on, which SQLite ignores inside a transaction.</summary>
+    internal bool AsksForForeignKeys { get; private set; }
+
     /// <summary>The error with which SQLite rolled back the whole batch during the current command.</summary>
     internal Exception? Rollback { get; private set; }
 
@@ -137,7 +141,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     internal void BeginCommand(SqlScope scope, CommandContext context)
     {
         (Scope, Denial, Violation, Rollback, TransactionError) = (scope, null, null, null, 0);
-        _hasTransaction = false;
+        (_hasTransaction, AsksForForeignKeys) = (false, false);
         DroppedTables.Clear();
         Dates.BeginCommand();
         Changes?.BeginCommand();
@@ -259,6 +263,11 @@ internal sealed unsafe class SqlHooks : IDisposable
         if (Scope == SqlScope.Lenient || (Scope == SqlScope.Query && !_isStrict()))
         {
             return Allow;
+        }
+
+        if (action == Pragma && second != 0 && Ascii.EqualsIgnoreCase(Bytes(first), "foreign_keys"u8))
+        {
+            AsksForForeignKeys = Text(second).ToUpperInvariant() is "ON" or "1" or "TRUE" or "YES";
         }
 
         if (action == DropTable && Scope == SqlScope.Command)

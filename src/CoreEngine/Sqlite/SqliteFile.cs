@@ -38,7 +38,8 @@ internal static class SqliteFile
                 SchemaMistakes.Unused);
             string[] settings = SchemaRecord.ReadSettings(connection);
             _ = runner.Run(SqlScope.Schema, default, connection, (db, _) => db.Execute($"{schema};"));
-            if (runner.HasUsedPlaceholder || !SchemaRecord.ReadSettings(connection).SequenceEqual(settings))
+            if (runner.HasUsedPlaceholder || !SchemaRecord.ReadSettings(connection).SequenceEqual(settings)
+                || (runner.AsksForForeignKeys && connection.Column<long>("PRAGMA foreign_keys") is [0]))
             {
                 SchemaMistakes.Record(connection);
             }

@@ -40,19 +40,29 @@ internal static class IdentityRules
         where CapturesState(step)
         select ((ISymbol)constructor, step);
 
-    /// <summary>The comparisons by reference that involve a row, a stored field or an argument. Those are copies.
-    /// </summary>
+    /// <summary>The comparisons by reference of a row, a stored field or an argument, which are copies, with an object
+    /// from elsewhere.</summary>
     internal static IEnumerable<(ISymbol Owner, IOperation Operation)> FindComparedCopies(CommandCode code) =>
-        StepsOf(code).Where(it => Compares(it.Operation, code.Project) && it.Operation.ChildOperations
-            .Select(side => code.Origins.Of((side as IArgumentOperation)?.Value ?? side))
-            .Any(origin => IsCopy(origin, it.Owner, code, [])));
+        from step in StepsOf(code)
+        where Compares(step.Operation, code.Project)
+        let origins = step.Operation.ChildOperations
+            .Where(static side => side is not IArgumentOperation { Parameter.RefKind: RefKind.Out })
+            .Select(static side => ((side as IArgumentOperation)?.Value ?? side).WithoutConversions()!)
+            .Where(static side => side.Type is { SpecialType: SpecialType.None })
+            .Select(side => code.Origins.Of(side)).OfType<ISymbol>().Distinct(Symbols.Comparer).ToList()
+        where origins.Any(copy => IsCopy(copy, step.Owner, code, []) && origins.Any(other =>
+            !other.Is(copy) && (other!.IsStatic || (IsSource(copy!) && IsSource(other)))))
+        select step;
+
+    /// <summary>Whether the engine decodes this origin's objects separately from all others.</summary>
+    private static bool IsSource(ISymbol origin) => Machine.IsStateProperty(origin)
+        || (origin is IParameterSymbol { ContainingSymbol: var method }
+            && (method.IsMarked("Command") || method.IsMarked("Query")));
 
     private static bool IsCopy(ISymbol? origin, ISymbol owner, CommandCode code, HashSet<IOperation> seen) =>
-        origin is not null && (Origins.IsShared(origin) ? Machine.IsStateProperty(origin)
-            : (origin is IParameterSymbol && (owner.IsMarked("Command") || owner.IsMarked("Query")
-                    || owner.IsMarked("Alarm")))
-                || code.CallersOf(owner).Any(call =>
-                    seen.Add(call) && IsCopy(code.Origins.AtCall(origin, call), code.OwnerOf(call), code, seen)));
+        origin is not null && (IsSource(origin) || (origin is IParameterSymbol && owner.IsMarked("Alarm"))
+            || (!Origins.IsShared(origin) && code.CallersOf(owner).Any(call =>
+                seen.Add(call) && IsCopy(code.Origins.AtCall(origin, call), code.OwnerOf(call), code, seen))));
 
     private static IEnumerable<(ISymbol Owner, IOperation Operation)> StepsOf(CommandCode code) => code.Steps.Concat(
         from query in code.Machine.Queries

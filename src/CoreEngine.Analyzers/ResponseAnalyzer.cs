@@ -165,7 +165,8 @@ public sealed class ResponseAnalyzer : DiagnosticAnalyzer
             || type.Attribute("JsonPolymorphic")?.NamedArguments.Any(
                 static it => it.Key is "InferClosedTypePolymorphism" or "UnknownDerivedTypeHandling") == true;
 
-        private bool HasOwnConverter(ITypeSymbol type) => project.Types.Any(it =>
-            it.BaseType is { Name: "JsonConverter", Arity: 1 } converter && converter.TypeArguments[0].Is(type));
+        private bool HasOwnConverter(ITypeSymbol type) =>
+            (type.IsValueType && project.IsLibrary(type) && Sets("Converters")) || project.Types.Any(it =>
+                it.BaseType is { Name: "JsonConverter", Arity: 1 } converter && converter.TypeArguments[0].Is(type));
     }
 }

@@ -68,7 +68,8 @@ internal static class TransactionRules
         HashSet<IOperation> seen = [];
         IOperation[] steps = [.. code.Machine.Queries.Select(code.Project.BodyOf).SelectMany(Reach)];
         return steps.Any(it => member.Is(it.Symbol()) && it.Parent is not INameOfOperation)
-            && !steps.Any(it => Assigns(it, member));
+            && !steps.Any(it => Assigns(it, member) || (member.Is(it.Symbol())
+                && it.Parent is IArgumentOperation { Parameter.RefKind: RefKind.Ref or RefKind.Out }));
 
         IEnumerable<IOperation> Reach(IOperation? body) => body is null || !seen.Add(body) ? []
             : body.DescendantsAndSelf().SelectMany(step => Reach(code.Project.CodeOf(step)).Prepend(step));
@@ -79,7 +80,7 @@ internal static class TransactionRules
     {
         var changes = new Changes(code.Project);
         return code.Steps.SelectMany(step => changes.Own(step.Operation)).Where(Machine.IsStateProperty)
-            .Any(field => value.UsesOf(field).Any(static use => use.Parent is IArgumentOperation && !use.Type.IsTable()));
+            .Any(field => value.UsesOf(field).Any(static it => it.Parent is IArgumentOperation && !it.Type.IsTable()));
     }
 
     /// <summary>Recognizes <c>GetOrAdd</c>, and an item that is stored after a search for its value.</summary>

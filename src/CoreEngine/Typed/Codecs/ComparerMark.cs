@@ -41,7 +41,8 @@ internal static class ComparerMark
 
     /// <summary>The collection itself, with or without a mark.</summary>
     internal static JsonNode? ItemsOf(JsonNode? node) =>
-        node is JsonObject mark && mark["$comparer"] is JsonValue && mark["$items"] is { } items and not JsonValue
+        node is JsonObject { Count: 2 } mark && mark["$comparer"] is JsonValue
+        && mark["$items"] is { } items and not JsonValue
             ? items
             : node;
 

@@ -75,7 +75,7 @@ internal sealed class HybridSerializer<T>(JsonTypeInfo<T>? json, byte[]? mark = 
         byte[] bytes = JsonSerializer.SerializeToUtf8Bytes(value, json);
         if (mark is not null && json.Kind != JsonTypeInfoKind.None)
         {
-            JsonRoundTrip.Verify(bytes, json);
+            JsonRoundTrip.Verify(value, bytes, json);
         }
 
         target.Write(mark);

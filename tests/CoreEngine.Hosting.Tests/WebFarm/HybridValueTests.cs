@@ -30,6 +30,27 @@ public sealed class HybridValueTests
     }
 
     [SimulatedFact]
+    public async Task A_value_is_cached_only_if_its_private_fields_and_comparers_come_back()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        HybridCache cache = farm.Cache(1);
+        Dictionary<string, int> loose = new(StringComparer.OrdinalIgnoreCase) { ["tea"] = 1 };
+
+        await AssertUncachedAsync(cache, new Wallet().Pay(), "_spent");
+        await AssertUncachedAsync(cache, new[] { new Wallet().Block() }, "_blocked");
+        await AssertUncachedAsync(cache, new Wallet().Limit(), "_rules");
+        await AssertUncachedAsync(cache, loose, "comparer");
+        await AssertUncachedAsync<IReadOnlyDictionary<string, int>>(cache, loose.AsReadOnly(), "comparer");
+        await AssertUncachedAsync(cache, new Wallet { Prices = loose }, "comparer");
+
+        var wallet = new Wallet { Owner = "ann", Prices = new(StringComparer.Ordinal) { ["tea"] = 1 }, Seen = 1 };
+        wallet.Changed += static (_, _) => { };
+        await cache.SetAsync("k", wallet.Visit());
+        Wallet copy = await cache.GetOrCreateAsync<Wallet>("k", static _ => throw new TimeoutException());
+        Assert.Equal(("ANN", 1, 0), (copy.Title, copy.Prices["tea"], copy.Seen));
+    }
+
+    [SimulatedFact]
     public async Task A_subclass_is_cached_only_if_its_base_lists_it()
     {
         await using Instances farm = await Instances.StartAsync(1);
@@ -77,6 +98,48 @@ public sealed class HybridValueTests
         public HashSet<string> Currencies { get; } = new(StringComparer.OrdinalIgnoreCase) { "eur" };
 
         public string Reference => $"{Net}-{Guid.NewGuid()}";
+    }
+
+    private sealed class Wallet
+    {
+        private readonly HashSet<int> _blocked = [];
+        private readonly Rules _rules = new();
+        private decimal _spent;
+        private string? _title;
+
+        [JsonIgnore]
+        private int _visits;
+
+        internal event EventHandler? Changed;
+
+        public string Owner { get => field ?? ""; set; }
+
+        public string Title => _title ??= Owner.ToUpperInvariant();
+
+        public Dictionary<string, int> Prices { get; set; } = [];
+
+        [JsonIgnore]
+        public int Seen { get; set; }
+
+        internal Wallet Pay() => After(() => _spent += 7);
+
+        internal Wallet Block() => After(() => _blocked.Add(0));
+
+        internal Wallet Limit() => After(() => _rules.Limit++);
+
+        internal Wallet Visit() => After(() => _visits++);
+
+        private Wallet After(Action change)
+        {
+            change();
+            Changed?.Invoke(this, EventArgs.Empty);
+            return this;
+        }
+
+        private sealed class Rules
+        {
+            public int Limit { get; set; }
+        }
     }
 
     private sealed class Basket

@@ -10,7 +10,6 @@ using CoreEngine.Clients.Transport;
 using CoreEngine.Clients.Wire;
 using CoreEngine.Generated;
 using CoreEngine.Model;
-using CoreEngine.Typed.Codecs;
 using Google.Protobuf;
 
 namespace CoreEngine.Clients.Serving;
@@ -62,15 +61,15 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         return await reply.ConfigureAwait(false);
     }
 
-    /// <summary>Only .NET has a use for a collection's comparer.</summary>
-    private static byte[] Fit(byte[] json, bool isUnary) => isUnary ? ComparerMark.RemoveAll(json) : json;
+    private static byte[] Fit(byte[] json, INamedMethod method, bool isUnary) =>
+        isUnary ? method.ToPlainJson(json) : json;
 
-    private static Reply ReplyOf(in CommandResult<byte[]> result, bool isUnary) => new()
+    private static Reply ReplyOf(in CommandResult<byte[]> result, INamedMethod method, bool isUnary) => new()
     {
         Command = new()
         {
             Outcome = (CommandReply.Types.Outcome)result.Status,
-            Result = Bytes.Share(result.Status == CommandStatus.Applied ? Fit(result.Reply, isUnary) : default),
+            Result = Bytes.Share(result.Status == CommandStatus.Applied ? Fit(result.Reply, method, isUnary) : default),
             Error = result.Error ?? "",
             Exception = result.Rejection is { IsPlain: false } thrown ? new() { Types_ = { thrown.Types } } : null,
             Evidence = result.Receipt.ToMessage(),
@@ -97,12 +96,14 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
     private Task<Reply> Start(
         Call call, INamedMethod method, ReadOnlySpan<byte> arguments, CallBudget budget, CancellationToken token) =>
         call.Query is not { } query
-            ? AwaitAsync(method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default), call.IsUnary)
+            ? AwaitAsync(
+                method.ProposeAsync(group, arguments, call.Command.Key?.ToKey() ?? default), method, call.IsUnary)
         : !query.HasUnless ? QueryAsync(Bind(call, method, arguments, budget), LevelOf(query), token)
         : WatchAsync(call, Bind(call, method, arguments, budget), Join(call, method, arguments, token), budget, token);
 
-    private static async Task<Reply> AwaitAsync(ValueTask<CommandResult<byte[]>> proposal, bool isUnary) =>
-        ReplyOf(await proposal.ConfigureAwait(false), isUnary);
+    private static async Task<Reply> AwaitAsync(
+        ValueTask<CommandResult<byte[]>> proposal, INamedMethod method, bool isUnary) =>
+        ReplyOf(await proposal.ConfigureAwait(false), method, isUnary);
 
     private async Task<Reply> QueryAsync(Func<IStateMachine, byte[]?> run, Read level, CancellationToken token) =>
         ReplyOf(await _machine.QueryAsync(run, level, token).ConfigureAwait(false));
@@ -137,7 +138,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
         (Func<IStateMachine, byte[]> run, StrongBox<int> last, bool isUnary) =
             (method.BindQuery(arguments), _resultBytes[call.Method], call.IsUnary);
         return LiveCalls.Of(group).Join(
-            (method, isUnary), arguments, it => new SharedResult(Measure(Fit(run(it), isUnary), last)), token);
+            (method, isUnary), arguments, it => new SharedResult(Measure(Fit(run(it), method, isUnary), last)), token);
     }
 
     private static byte[] Measure(byte[] json, StrongBox<int> last)
@@ -161,7 +162,7 @@ internal sealed class ServedGroup(Group group, IReadOnlyDictionary<string, IName
                 return null;
             }
 
-            byte[] json = Measure(Fit(run(machine), call.IsUnary), last);
+            byte[] json = Measure(Fit(run(machine), method, call.IsUnary), last);
             return budget.TryHoldResult(json.Length) ? json : null;
         };
     }

@@ -17,4 +17,7 @@ internal interface INamedMethod
 
     /// <returns>A function for the state machine's thread.</returns>
     Func<IStateMachine, byte[]> BindQuery(ReadOnlySpan<byte> arguments);
+
+    /// <summary>A result without the parts that only a .NET client reads.</summary>
+    byte[] ToPlainJson(byte[] result) => result;
 }

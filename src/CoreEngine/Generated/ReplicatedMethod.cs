@@ -140,6 +140,8 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
         return machine => BytesOf(_run(machine, values, default));
     }
 
+    byte[] INamedMethod.ToPlainJson(byte[] result) => PlainJson.Of(result, _replies.Structure, mayHaveHints: !IsQuery);
+
     /// <returns>Valid until this thread binds or reads the next call of this method.</returns>
     internal Invocation Bind(TArguments arguments)
     {
@@ -181,7 +183,7 @@ public sealed class ReplicatedMethod<TArguments, TResult> : ICommand, INamedMeth
     internal byte[] BytesOf(TResult result)
     {
         var json = new ArrayBufferWriter<byte>();
-        _replies.WriteReply(result, json, sorts: false, names: true);
+        _replies.WriteReply(result, json, sorts: false, names: true, isStored: false);
         return json.WrittenSpan.ToArray();
     }
 

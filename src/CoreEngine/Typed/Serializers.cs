@@ -10,12 +10,12 @@ namespace CoreEngine;
 public static class Serializers
 {
     /// <summary>Returns the JSON serializer of a number, a string, a Boolean, a GUID, a date or a time, which may be
-    /// nullable. An enum without a JSON converter is stored as its number. A type with
-    /// <see cref="ReplicatedAttribute"/> has its own serializer, named <c>Serializer</c>.</summary>
+    /// nullable. A type with <see cref="ReplicatedAttribute"/> has its own serializer, named <c>Serializer</c>.
+    /// </summary>
     /// <exception cref="NotSupportedException">The type is none of these.</exception>
     public static ISerializer<T> For<T>() => Scalars<T>.Serializer ?? throw new NotSupportedException(
         $"{typeof(T)} is not a scalar. Mark a partial record with [Replicated], and use its static Serializer. "
-        + "To keep the JSON of this type, make it the only field of a record struct, with [StoredAs(\"\")].");
+        + "To store an enum or a collection, make it the only field of such a record struct, with [StoredAs(\"\")].");
 
     /// <summary>Turns JSON that was written with <c>ReferenceHandler.Preserve</c> into plain JSON, with a copy for each
     /// reference. It is for <see cref="ReplicatedAttribute.ReadsWith"/>.</summary>

@@ -1,6 +1,7 @@
 using System;
 using System.Collections;
 using System.Collections.Generic;
+using System.ComponentModel;
 using System.Globalization;
 using System.Linq;
 using System.Runtime.CompilerServices;
@@ -12,10 +13,6 @@ namespace CoreEngine.Analyzers.Tests.StoredValues;
 /// </summary>
 internal sealed class Oracle(Release before, Release after, Route route)
 {
-    /// <summary>Without them, the manual says that two changes go unnoticed: text is read as another type, and the
-    /// usual comparer is that of the reader's source.</summary>
-    private bool HasRecordedTypes => route is not (Route.CachedReply or Route.Store);
-
     /// <returns>The first difference with its path, or null.</returns>
     internal string? Compare(Instance sent, object? got) =>
         got is null ? "the result is null" : CompareFields(sent, after.Root, got);
@@ -34,6 +31,10 @@ internal sealed class Oracle(Release before, Release after, Route route)
         Instance instance => instance.Fields.Values.All(IsBlank),
         _ => value is null or Items { All: [] } or Chosen { Choices: [], Unnamed: 0 },
     };
+
+    /// <summary>Where no types are recorded, text converts in any spelling that the new type parses.</summary>
+    private static bool IsParsed(string text, object got) => got is not (string or byte[] or DateTime)
+        && TypeDescriptor.GetConverter(got).ConvertFromInvariantString(text)!.Equals(got);
 
     private static string? Unless(bool isSame, object? sent, object? got) =>
         isSame ? null : $": {sent ?? "null"} came back as {(got is null ? "null" : Scalars.TextOf(got))}";
@@ -61,8 +62,8 @@ internal sealed class Oracle(Release before, Release after, Route route)
     {
         _ when sent is null || got is null || Read(got, "IsDefault") is true =>
             Unless(sent is null && IsDefault(got), (sent as Scalar)?.Source ?? sent?.GetType().Name, got),
-        (Scalar { Content: string or DateTimeOffset } text, ScalarType other)
-            when !HasRecordedTypes && other.Type != text.Content.GetType() => null,
+        (Scalar { Content: string text }, _) when route is Route.CachedReply or Route.Store && IsParsed(text, got) =>
+            null,
         (Scalar scalar, _) => Unless(Scalars.AreSame(scalar.Content, got), scalar.Source, got),
         (Chosen chosen, _) => CompareChoices(chosen, type, got),
         (Pair pair, PairType parts) => Compare(pair.First, parts.First, Read(got, "Item1") ?? Read(got, "Key"))
@@ -86,11 +87,12 @@ internal sealed class Oracle(Release before, Release after, Route route)
             got);
     }
 
-    /// <summary>A release that declares another comparer may get that one.</summary>
+    /// <summary>A release that declares another comparer may get that one. So may a reply, from any of its code.
+    /// </summary>
     private bool LosesComparer(Items sent, CollectionType type, object got) =>
         sent.Type.IsKeyed && type.IsKeyed && !Has(got, sent.Comparer)
         && !(type.Comparer != sent.Type.Comparer && Has(got, type.Comparer))
-        && (HasRecordedTypes || ComparersIn(before).SequenceEqual(ComparersIn(after)));
+        && (route != Route.CachedReply || ComparersIn(before).SequenceEqual(ComparersIn(after)));
 
     private string? CompareItems(Items sent, CollectionType type, object got)
     {

@@ -107,9 +107,9 @@ public sealed partial class UnaryTests : IAsyncLifetime
         using var socket = new System.Net.Sockets.TcpClient();
         await socket.ConnectAsync(IPEndPoint.Parse($"{_site.PortOf(1)}"));
 
-        await socket.GetStream().CopyToAsync(Stream.Null).WaitAsync(TimeSpan.FromSeconds(50));
+        Task closed = socket.GetStream().CopyToAsync(Stream.Null);
 
-        Assert.Equal(0, socket.Available);
+        Assert.Null(await Record.ExceptionAsync(() => closed.WaitAsync(TimeSpan.FromSeconds(50))));
     }
 
     [Fact]
@@ -125,6 +125,16 @@ public sealed partial class UnaryTests : IAsyncLifetime
 
         Assert.Equal("""[{"é":2},{"A":1,"a":2}]""", added.Result.ToStringUtf8());
         Assert.Equal(added.Result, (await changed).Result);
+    }
+
+    [Fact]
+    public async Task A_reply_has_no_type_hints()
+    {
+        CommandReply reply = await _replica.CommandAsync(new CommandRequest { Group = "labels", Method = "Pay" });
+
+        Assert.Equal(
+            """{"Item1":"paid","Item2":"1970-01-01T00:00:00+00:00","Item3":{"$as":"key"}}""",
+            reply.Result.ToStringUtf8());
     }
 
     [Fact]
@@ -251,6 +261,10 @@ public sealed partial class UnaryTests : IAsyncLifetime
             _count++;
             return All();
         }
+
+        [Command]
+        public (string State, DateTimeOffset At, Dictionary<string, string> Notes) Pay() =>
+            ("paid", DateTimeOffset.UnixEpoch.AddDays(_count - 1), new() { ["$as"] = "key" });
 
         [Query]
         public IReadOnlyDictionary<string, int>[] All() =>

@@ -63,12 +63,12 @@ public sealed partial class JsonFormatTests
         StringComparison.Ordinal);
 
     [Fact]
-    public void An_enum_is_a_scalar()
+    public void A_wrapped_enum_keeps_its_number()
     {
-        ISerializer<Tint> tints = Serializers.For<Tint>();
+        ISerializer<StoredTint> tints = StoredTint.Serializer;
 
-        Assert.Equal("1", Write(tints, Tint.Blue));
-        Assert.Equal([Tint.Blue, Tint.Blue], [Read(tints, "1"), Read(tints, "\"Blue\"")]);
+        Assert.Equal("1", Write(tints, new(Tint.Blue)));
+        Assert.Equal([Tint.Blue, Tint.Blue], [Read(tints, "1").Value, Read(tints, "\"Blue\"").Value]);
         _ = Assert.Throws<JsonException>(() => Read(tints, "4294967297"));
     }
 
@@ -142,4 +142,7 @@ public sealed partial class JsonFormatTests
     {
         public int Twice => Size * 2;
     }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal readonly partial record struct StoredTint([property: StoredAs("")] Tint Value);
 }

@@ -54,6 +54,9 @@ internal abstract class CaseCodec<TBase>(string name) : ICase
 
     internal string Name => name;
 
+    /// <inheritdoc cref="Shape.Label"/>
+    internal abstract string Label { get; }
+
     internal abstract bool Matches(TBase value);
 
     internal abstract void Write(JsonSink sink, TBase value);
@@ -70,6 +73,8 @@ internal abstract class CaseCodec<TBase>(string name) : ICase
 internal sealed class CaseCodec<TBase, T>(string name, ObjectCodec<T> codec) : CaseCodec<TBase>(name)
     where T : TBase
 {
+    internal override string Label => codec.Label;
+
     internal override bool Matches(TBase value) => value!.GetType() == typeof(T);
 
     internal override void Write(JsonSink sink, TBase value) => codec.Write(sink, (T)value!, Name);

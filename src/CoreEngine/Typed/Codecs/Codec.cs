@@ -20,7 +20,7 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
-        if (JsonSink.Write(writer, this, value, JsonUse.Value) is { } loss)
+        if (JsonSink.Write(writer, this, value, JsonUse.Value, hasHints: true) is { } loss)
         {
             throw new ArgumentException(loss, nameof(value));
         }

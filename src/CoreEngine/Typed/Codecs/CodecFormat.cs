@@ -31,7 +31,9 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
         ArrayBufferWriter<byte>? json = Form.Writes is null ? null : new();
-        if (JsonSink.Write(json ?? writer, codec, value, use, namesInstances: UseBeforeStrictMode is null) is { } loss)
+        if (JsonSink.Write(
+            json ?? writer, codec, value, use, namesInstances: UseBeforeStrictMode is null,
+            hasHints: use == JsonUse.Reply) is { } loss)
         {
             throw new ArgumentException(loss, nameof(value));
         }
@@ -84,11 +86,13 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
 
     /// <param name="sorts">Replicas sign the reply, so hash tables must give equal bytes.</param>
     /// <param name="names">No replica of 0.6.0 has to give the same bytes.</param>
-    internal void WriteReply(T value, IBufferWriter<byte> writer, bool sorts, bool names)
+    /// <param name="isStored">False for a query's result, which needs no hints.</param>
+    internal void WriteReply(T value, IBufferWriter<byte> writer, bool sorts, bool names, bool isStored = true)
     {
         _hasKeys ??= Structure.Reachable().Keys.Any(static it => it.Kind is Codecs.Shape.Map or Codecs.Shape.Set);
         ArrayBufferWriter<byte>? unsorted = sorts && _hasKeys.Value ? new() : null;
-        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names, isCompact: names) is { } loss)
+        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names, isCompact: names, hasHints: names && isStored)
+            is { } loss)
         {
             throw new UnserializableException(loss);
         }

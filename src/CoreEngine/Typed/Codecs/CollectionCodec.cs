@@ -183,6 +183,8 @@ internal sealed class CollectionCodec<T, TItem>(
             Expect(reader, JsonTokenType.EndObject);
         }
 
+        // Such a value names every comparer but the default, so this release's guess does not count.
+        mark ??= use == JsonUse.Value && Undeclared is null ? ComparerNames.Default : null;
         count = all.Count;
         return Comparers is null ? create(all) : Comparers.Create(all, mark);
     }
@@ -304,6 +306,7 @@ internal sealed class EntryCodec<TKey, TValue>(KeyCodec<TKey> keys, Codec<TValue
 
     internal override KeyValuePair<TKey, TValue> Read(ref Utf8JsonReader reader, JsonUse use)
     {
+        TypeHints.Check<TKey>(reader, use);
         TKey key = keys.ReadKey(ref reader);
         _ = reader.Read();
         return new(key, values.Read(ref reader, use));

@@ -1,9 +1,5 @@
 using System;
-using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.Linq;
-using System.Text;
-using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
@@ -13,9 +9,6 @@ namespace CoreEngine.Typed.Codecs;
 /// <remarks>A dictionary's values have one type, so no dictionary looks like this.</remarks>
 internal static class ComparerMark
 {
-    private static readonly JsonSerializerOptions Unescaped =
-        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
-
     private static ReadOnlySpan<byte> Comparer => "$comparer"u8;
 
     private static ReadOnlySpan<byte> Items => "$items"u8;
@@ -46,24 +39,7 @@ internal static class ComparerMark
             ? items
             : node;
 
-    /// <summary>The same JSON without any mark, for a reader that has no comparers.</summary>
-    internal static byte[] RemoveAll(byte[] json)
-    {
-        if (json.AsSpan().IndexOf(Comparer) < 0)
-        {
-            return json;
-        }
-
-        var depth = new JsonDocumentOptions { MaxDepth = JsonSink.DepthMaxOf(JsonUse.State) };
-        return Encoding.UTF8.GetBytes(Plain(JsonNode.Parse(json, null, depth))!.ToJsonString(Unescaped));
-
-        static JsonNode? Plain(JsonNode? node) => ItemsOf(node) switch
-        {
-            JsonObject members => new JsonObject(members.Select(it => KeyValuePair.Create(it.Key, Plain(it.Value)))),
-            JsonArray items => new JsonArray([.. items.Select(Plain)]),
-            var value => value?.DeepClone(),
-        };
-    }
+    internal static bool MayBeIn(ReadOnlySpan<byte> json) => json.IndexOf(Comparer) >= 0;
 
     /// <summary>Moves from the first token inside an object to the start of the items, if the object is a mark.
     /// </summary>

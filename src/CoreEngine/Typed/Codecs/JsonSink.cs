@@ -38,6 +38,9 @@ internal sealed class JsonSink
     /// <summary>False if a replica of 0.6.0 may read the JSON, which needs the fields of a static instance.</summary>
     internal bool NamesInstances { get; private set; } = true;
 
+    /// <summary>The JSON is stored without a shape, so it gets <see cref="TypeHints"/>.</summary>
+    internal bool HasHints { get; private set; }
+
     /// <summary>String values have the spelling of <see cref="JsonStrings"/>. Otherwise they have that of 0.6.0, as
     /// names always do.</summary>
     internal bool IsCompact { get; private set; }
@@ -51,8 +54,8 @@ internal sealed class JsonSink
     /// <returns>What the JSON lacks, with the remedy, or null.</returns>
     internal static string? Write<T>(
         IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, bool namesInstances = true,
-        bool isCompact = false) =>
-        Write(output, codec, value, use, out _, namesInstances: namesInstances, isCompact: isCompact);
+        bool isCompact = false, bool hasHints = false) => Write(
+        output, codec, value, use, out _, namesInstances: namesInstances, isCompact: isCompact, hasHints: hasHints);
 
     /// <param name="seen">The mutable objects of other rows, to which those of this one are added.</param>
     /// <exception cref="UnserializableException">The JSON would lack a part.</exception>
@@ -67,14 +70,14 @@ internal sealed class JsonSink
 
     internal static string? Write<T>(
         IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use, out bool hasMarks, bool isSortKey = false,
-        bool namesInstances = true, bool isCompact = false,
+        bool namesInstances = true, bool isCompact = false, bool hasHints = false,
         (string? Label, Dictionary<object, bool>? Seen) row = default)
     {
         JsonSink sink = _unused ?? new();
         _unused = null;
         (sink.Use, sink.Member, sink._loss, sink._seen) = (use, row.Label ?? "The value", null, row.Seen);
         (sink.HasMarks, sink.IsSortKey, sink.NamesInstances) = (false, isSortKey, namesInstances);
-        sink.IsCompact = isCompact;
+        (sink.IsCompact, sink.HasHints) = (isCompact, hasHints);
         sink.Writer.Reset(output);
         codec.Write(sink, value);
         sink.Writer.Flush();

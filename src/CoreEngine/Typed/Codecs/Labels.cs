@@ -12,7 +12,8 @@ internal static class Labels
     internal static bool Differ(Shape one, Shape other) => one.Kind == other.Kind && (one.Kind == Shape.Choice
         ? one.Label is not "" && other.Label is not ""
             && (one.Label != other.Label || !one.Cases.Keys.SequenceEqual(other.Cases.Keys))
-        : one.Label != other.Label && (Extends(one, other) || Extends(other, one) || Moves(one, other).Any()));
+        : one.Label != other.Label
+            && (Extends(one, other) || Extends(other, one) || Moves(one.Label, other.Label).Any()));
 
     /// <param name="writer">The shape of the subclass, if the object names one. So is the reader's.</param>
     /// <returns>The cause, or null.</returns>
@@ -26,16 +27,22 @@ internal static class Labels
         if (Extends(writer, reader) || Extends(reader, writer))
         {
             return Extends(writer, reader)
-                ? $"was declared as the subclass {writer.Label}, so it has no $type and would be read as its base class"
+                ? Widened(writer.Label)
                 : $"holds a base class of {reader.Label}, and would be read as that subclass";
         }
 
         JsonElement tuple = JsonElement.Parse(value.Take(), JsonTree.Deep);
         string? Item(int at) => tuple.TryGetProperty($"Item{at + 1}", out JsonElement it) ? it.GetRawText() : null;
-        return Moves(writer, reader).Where(it => Item(it.From) != Item(it.To))
-            .Select(static it => $"has the tuple element {it.Name} as Item{it.From + 1}, which is now Item{it.To + 1}")
+        return Moves(writer.Label, reader.Label).Where(it => Item(it.From) != Item(it.To)).Select(Moved)
             .FirstOrDefault();
     }
+
+    /// <summary>The same for an object that has its writer's label as a hint.</summary>
+    /// <param name="subclasses">The labels of the reader's cases.</param>
+    internal static string? InHint(string writer, string reader, IEnumerable<string> subclasses) =>
+        writer != reader && subclasses.Contains(writer)
+            ? Widened(writer)
+            : Moves(writer, reader).Select(Moved).FirstOrDefault();
 
     /// <summary>A number in an enum's text must belong to the same names in both releases.</summary>
     /// <returns>The cause, or null.</returns>
@@ -70,9 +77,15 @@ internal static class Labels
     private static bool Extends(Shape derived, Shape parent) =>
         derived.Label is not "" && parent.Cases.Values.Any(it => it.Label == derived.Label);
 
-    private static IEnumerable<(string Name, int From, int To)> Moves(Shape writer, Shape reader) =>
-        from old in writer.Label.Split(',').Index()
-        join now in reader.Label.Split(',').Index() on old.Item equals now.Item
+    private static string Widened(string subclass) =>
+        $"was declared as the subclass {subclass}, so it has no $type and would be read as its base class";
+
+    private static string Moved((string Name, int From, int To) move) =>
+        $"has the tuple element {move.Name} as Item{move.From + 1}, which is now Item{move.To + 1}";
+
+    private static IEnumerable<(string Name, int From, int To)> Moves(string writer, string reader) =>
+        from old in writer.Split(',').Index()
+        join now in reader.Split(',').Index() on old.Item equals now.Item
         where old.Item is not "" && old.Index != now.Index
         select (old.Item, old.Index, now.Index);
 

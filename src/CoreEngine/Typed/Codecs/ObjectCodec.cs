@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using CoreEngine.Typed.Rows;
@@ -46,6 +47,12 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     internal bool IsRegular => create is not null && Cases.Count == 0 && Computed.Count == 0 && Extension is null;
 
     private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
+
+    /// <summary>The label of a tuple or a subclass, which another type could misread, as a member after others. Empty
+    /// for any other type, and for one that keeps the format of a JSON context.</summary>
+    private byte[] Hint => field ??= Label is "" || AllowsRepeats || typeof(T).BaseType == typeof(object)
+        ? []
+        : Encoding.UTF8.GetBytes($",\"{TypeHints.Member}\":\"{JsonEncodedText.Encode(Label)}\"");
 
     internal override void Write(JsonSink sink, T value)
     {
@@ -94,6 +101,11 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         }
 
         Extension?.Write(sink, value, Fields);
+        if (sink.HasHints && tag is "" && Hint is not [])
+        {
+            sink.Writer.WriteString(TypeHints.Member, Label);
+        }
+
         sink.Writer.WriteEndObject();
     }
 
@@ -190,7 +202,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
             isFirst = false;
         }
 
-        return reader.TryLeave('}');
+        return reader.TryLeave('}') || (!isFirst && reader.TryTake(Hint) && reader.TryLeave('}'));
     }
 
     internal override T Copy(T value, int depth)
@@ -384,6 +396,13 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     private string? ReadUnknown(ref Utf8JsonReader reader, JsonUse use, ref Dictionary<string, JsonElement>? others)
     {
         string name = reader.GetString()!;
+        if (name == TypeHints.Member && reader.Read())
+        {
+            return Labels.InHint(reader.GetString() ?? "", Label, Cases.Select(static it => it.Label)) is { } change
+                ? throw new JsonException($"It {change}. Keep its type, and add a new member.")
+                : null;
+        }
+
         if (name != Discriminator.Name && use == JsonUse.Value && Extension is not null)
         {
             (others ??= [])[name] = JsonElement.ParseValue(ref reader);

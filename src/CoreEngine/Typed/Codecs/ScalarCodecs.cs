@@ -19,6 +19,8 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
 
     public string Kind => typeof(T).Name;
 
+    private static bool MayNeedHint => typeof(T) == typeof(string) || typeof(T) == typeof(DateTimeOffset);
+
     public bool Holds(ReadOnlySpan<byte> token)
     {
         bool isRead = Conversion.TryRead(this, token, out T value);
@@ -38,8 +40,15 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
         if (!typeof(T).IsValueType && value is null)
         {
             sink.Writer.WriteNullValue();
+            return;
         }
-        else if (!typeof(T).IsValueType && sink.IsCompact && value is string text)
+
+        if (MayNeedHint && sink.HasHints && TypeHints.TryWrite(sink.Writer, value))
+        {
+            return;
+        }
+
+        if (!typeof(T).IsValueType && sink.IsCompact && value is string text)
         {
             sink.CheckText(text);
             JsonStrings.Write(sink.Writer, text);
@@ -57,6 +66,7 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
             return default!;
         }
 
+        TypeHints.Check<T>(reader, use);
         T value = _converter.Read(ref reader, typeof(T), _options)!;
         if (typeof(T) == typeof(decimal) && value is decimal number)
         {
@@ -96,8 +106,13 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
         return (!typeof(T).IsValueType && reader.TryTake("null"u8)) || base.TryRead(ref reader, out value);
     }
 
-    internal override void WriteKey(JsonSink sink, T key) =>
-        _converter.WriteAsPropertyName(sink.Writer, Storable(sink, key)!, _options);
+    internal override void WriteKey(JsonSink sink, T key)
+    {
+        if (!(MayNeedHint && sink.HasHints && TypeHints.TryWriteKey(sink.Writer, key)))
+        {
+            _converter.WriteAsPropertyName(sink.Writer, Storable(sink, key)!, _options);
+        }
+    }
 
     internal override T ReadKey(ref Utf8JsonReader reader)
     {

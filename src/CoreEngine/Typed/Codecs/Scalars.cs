@@ -1,5 +1,3 @@
-using System;
-using System.Globalization;
 using System.Linq;
 using System.Numerics;
 using System.Text.Json.Serialization;
@@ -10,20 +8,7 @@ namespace CoreEngine.Typed.Codecs;
 /// <summary>The codec of a scalar type, or null for any other.</summary>
 internal static class Scalars<T>
 {
-    internal static readonly ISerializer<T>? Serializer =
-        typeof(T).IsEnum ? OfEnum() : Scalars.All.OfType<ISerializer<T>>().FirstOrDefault();
-
-    /// <summary>Only generated code knows the names that a converter would write.</summary>
-    private static EnumCodec<T>? OfEnum() => typeof(T).IsDefined(typeof(JsonConverterAttribute), inherit: false)
-        ? null
-        : new(
-            [.. Enum.GetNames(typeof(T)).Select(static it => (it, (T)Enum.Parse(typeof(T), it)))],
-            static it => Type.GetTypeCode(typeof(T)) == TypeCode.UInt64
-                ? unchecked((long)Convert.ToUInt64(it, CultureInfo.InvariantCulture))
-                : Convert.ToInt64(it, CultureInfo.InvariantCulture),
-            static it => (T)Enum.ToObject(typeof(T), it),
-            typeof(T).IsDefined(typeof(FlagsAttribute), inherit: false),
-            isNumeric: true);
+    internal static readonly ISerializer<T>? Serializer = Scalars.All.OfType<ISerializer<T>>().FirstOrDefault();
 }
 
 internal static class Scalars

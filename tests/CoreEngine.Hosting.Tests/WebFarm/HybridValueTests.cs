@@ -1,9 +1,17 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
+using System.Collections.Immutable;
 using System.Collections.ObjectModel;
+using System.Linq;
+using System.Numerics;
+using System.Text;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.WebFarm;
@@ -39,15 +47,52 @@ public sealed class HybridValueTests
         await AssertUncachedAsync(cache, new Wallet().Pay(), "_spent");
         await AssertUncachedAsync(cache, new[] { new Wallet().Block() }, "_blocked");
         await AssertUncachedAsync(cache, new Wallet().Limit(), "_rules");
-        await AssertUncachedAsync(cache, loose, "comparer");
-        await AssertUncachedAsync<IReadOnlyDictionary<string, int>>(cache, loose.AsReadOnly(), "comparer");
-        await AssertUncachedAsync(cache, new Wallet { Prices = loose }, "comparer");
+        await AssertUncachedAsync(cache, loose, "$.Comparer");
+        await AssertUncachedAsync<IReadOnlyDictionary<string, int>>(cache, loose.AsReadOnly(), "$.Comparer");
+        await AssertUncachedAsync(cache, new Wallet { Prices = loose }, "$.Prices.Comparer");
 
         var wallet = new Wallet { Owner = "ann", Prices = new(StringComparer.Ordinal) { ["tea"] = 1 }, Seen = 1 };
         wallet.Changed += static (_, _) => { };
         await cache.SetAsync("k", wallet.Visit());
         Wallet copy = await cache.GetOrCreateAsync<Wallet>("k", static _ => throw new TimeoutException());
         Assert.Equal(("ANN", 1, 0), (copy.Title, copy.Prices["tea"], copy.Seen));
+    }
+
+    [SimulatedFact]
+    public async Task Data_is_found_in_any_kind_of_field()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        HybridCache cache = farm.Cache(1);
+
+        await AssertUncachedAsync(cache, new Box<BigInteger>(12345), "$.Value");
+        await AssertUncachedAsync(cache, new Box<StringBuilder>(new("abc")), "$.Value");
+        await AssertUncachedAsync(cache, new Page { Total = 99 }, "$.Total");
+        await AssertUncachedAsync(cache, new Secret<long>().Set(-1), "$._value");
+        await AssertUncachedAsync(cache, new Secret<IEnumerable<int>>().Set([1]), "$._value");
+        await AssertUncachedAsync(cache, new Secret<IEquatable<Price>>().Set(new Price(1)), "$._value");
+        await AssertUncachedAsync(cache, new Secret<ReadOnlyMemory<byte>>().Set(new byte[1]), "$._value");
+        await AssertUncachedAsync(cache, new Secret<DateTimeOffset>().Set(DateTimeOffset.UnixEpoch), "$._value");
+    }
+
+    [SimulatedFact]
+    public async Task Ordinary_values_are_cached()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        HybridCache cache = farm.Cache(1);
+        int[] numbers = [.. Enumerable.Range(0, 100).Select(static it => it * 7919)];
+
+        await AssertCachedAsync(cache, new Secret<ImmutableArray<int>>());
+        await AssertCachedAsync(cache, new Secret<Lazy<int>>().Set(new(1)));
+        await AssertCachedAsync(cache, new Secret<ILogger>().Set(NullLogger.Instance));
+        await AssertCachedAsync(cache, new Box<List<object>>([1, "a"]));
+        await AssertCachedAsync(cache, new Box<IEnumerable<Guid>>(numbers.Where(int.IsEvenInteger).Select(NewGuid)));
+        await AssertCachedAsync(cache, new Box<ISet<Price>>(new HashSet<Price>(ReferenceEqualityComparer.Instance)));
+        await AssertCachedAsync(cache, new Box<ReadOnlyMemory<float>>(new float[] { 1, 2 }));
+        await AssertCachedAsync(cache, new Box<(Uri, JsonElement)>((new("http://a/#b"), JsonElement.Parse("[1]"))));
+        await AssertCachedAsync(cache, new ConcurrentDictionary<int, int>(1, numbers.ToDictionary(it => it), null));
+        await AssertCachedAsync(cache, numbers.Select(it => new Wallet { Owner = $"{it}" }).ToImmutableHashSet());
+
+        static Guid NewGuid(int seed) => Guid.NewGuid();
     }
 
     [SimulatedFact]
@@ -75,6 +120,33 @@ public sealed class HybridValueTests
         Assert.Same(value, await cache.GetOrCreateAsync<T>("k", _ => new(value)));
         var refused = await Assert.ThrowsAsync<NotSupportedException>(() => cache.SetAsync("k", value).AsTask());
         Assert.Contains(cause, refused.Message, StringComparison.Ordinal);
+    }
+
+    private static async Task AssertCachedAsync<T>(HybridCache cache, T value)
+        where T : class
+    {
+        await cache.SetAsync("k", value);
+        Assert.NotSame(value, await cache.GetOrCreateAsync<T>("k", _ => new(value)));
+    }
+
+    private sealed record Box<T>(T Value);
+
+    private sealed class Page : List<int>
+    {
+        public int Total { get; set; }
+    }
+
+    private sealed class Secret<T>
+    {
+        private T? _value;
+
+        public override string ToString() => $"{_value}";
+
+        internal Secret<T> Set(T value)
+        {
+            _value = value;
+            return this;
+        }
     }
 
     private record Price(int Cents);
@@ -106,6 +178,7 @@ public sealed class HybridValueTests
         private readonly Rules _rules = new();
         private decimal _spent;
         private string? _title;
+        private int _seen;
 
         [JsonIgnore]
         private int _visits;
@@ -119,7 +192,7 @@ public sealed class HybridValueTests
         public Dictionary<string, int> Prices { get; set; } = [];
 
         [JsonIgnore]
-        public int Seen { get; set; }
+        public int Seen { get => _seen; set => _seen = int.Abs(value); }
 
         internal Wallet Pay() => After(() => _spent += 7);
 

@@ -1,0 +1,117 @@
+using System;
+using System.Collections;
+using System.Collections.Generic;
+using System.Linq;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>Compares a value with its copy, field by field. One instance checks one pair.</summary>
+internal sealed class CopyCheck
+{
+    /// <summary>Private fields may form cycles.</summary>
+    private readonly HashSet<object> _seen = new(ReferenceEqualityComparer.Instance);
+
+    /// <returns>The path of the first difference, or null.</returns>
+    internal string? FindChange(object? value, object? copy)
+    {
+        RuntimeHelpers.EnsureSufficientExecutionStack();
+        if (value is null || copy is null || value == copy)
+        {
+            return Unless(value == copy);
+        }
+
+        return IsSameScalar(value, copy) is { } isSame ? Unless(isSame)
+            : value is IEnumerable items ? InCollection(items, copy)
+            : InObject(value, copy);
+    }
+
+    private static string? Unless(bool isSame) => isSame ? null : "";
+
+    /// <returns>Null if the value has to be compared by its parts.</returns>
+    private static bool? IsSameScalar(object value, object copy) => (value, copy) switch
+    {
+        (string or Enum, string or Enum) => value.Equals(copy),
+        (JsonElement one, JsonElement other) => value.Equals(copy) || JsonElement.DeepEquals(one, other),
+
+        // Its member is declared as object, where a cast fails instead of giving a wrong value.
+        (_, JsonElement) => true,
+        (JsonNode one, JsonNode other) => JsonNode.DeepEquals(one, other),
+        (DateTimeOffset one, DateTimeOffset other) => one.EqualsExact(other),
+        (byte[] one, byte[] other) => one.AsSpan().SequenceEqual(other),
+        _ => null,
+    };
+
+    private string? InObject(object value, object copy)
+    {
+        // The value may be a proxy, as of an ORM.
+        TypeParts type = TypeParts.Of(copy.GetType());
+        return !copy.GetType().IsInstanceOfType(value) ? ""
+            : type.ToArray is { } toArray ? FindChange(toArray.Invoke(value, null), toArray.Invoke(copy, null))
+            : !type.IsOpaque ? InFields(value, copy, type)
+            : Unless(value is ValueType ? value.Equals(copy) : value.ToString() == copy.ToString());
+    }
+
+    private string? InFields(object value, object copy, TypeParts type)
+    {
+        if (type.Fields is [] || (value is not ValueType && !_seen.Add(value)))
+        {
+            return null;
+        }
+
+        foreach (TypeParts.Part part in type.Fields)
+        {
+            if (FindChange(part.In(value), part.In(copy)) is { } path)
+            {
+                return $".{part.Name}{path}";
+            }
+        }
+
+        return null;
+    }
+
+    private string? InCollection(IEnumerable value, object copy)
+    {
+        // A default ImmutableArray cannot be enumerated, and a query would run again.
+        if ((value is ValueType && value.Equals(copy)) || !TypeParts.Of(value.GetType()).IsStored)
+        {
+            return value.GetType() == copy.GetType() ? InFields(value, copy, TypeParts.Of(copy.GetType())) : null;
+        }
+
+        TypeParts type = TypeParts.Of(copy.GetType());
+        return copy is not IEnumerable items ? ""
+            : type.HasComparer && !HaveOneComparer(value, copy) ? ".Comparer"
+            : InItems(value, items, type) is { } path ? $"[]{path}"
+            : copy.GetType().IsInstanceOfType(value) ? InFields(value, copy, type)
+            : null;
+    }
+
+    /// <summary>A constructor may create a comparer for each object.</summary>
+    private static bool HaveOneComparer(object value, object copy) =>
+        (TypeParts.ComparerOf(value), TypeParts.ComparerOf(copy)) is var (own, other)
+        && (own is null or StringComparer ? own?.Equals(other) ?? true : own.GetType() == other?.GetType());
+
+    private string? InItems(IEnumerable value, IEnumerable copy, TypeParts type)
+    {
+        List<object?> before = [.. value.Cast<object?>()], after = [.. copy.Cast<object?>()];
+        if (before.Count != after.Count)
+        {
+            return "";
+        }
+
+        string? path = before.Zip(after, FindChange).FirstOrDefault(static it => it is not null);
+        return path is null || (type.HasComparer && HaveSameItems(value, copy, before, after)) ? null : path;
+    }
+
+    /// <summary>A hash table's copy may have another order.</summary>
+    private static bool HaveSameItems(IEnumerable value, IEnumerable copy, List<object?> before, List<object?> after)
+    {
+        return value is IDictionary map && copy is IDictionary other
+            ? map.Keys.Cast<object>().All(key => other.Contains(key) && IsSame(map[key], other[key]))
+            : before.TrueForAll(item => after.Exists(it => IsSame(item, it)));
+
+        static bool IsSame(object? one, object? other) => new CopyCheck().FindChange(one, other) is null;
+    }
+}

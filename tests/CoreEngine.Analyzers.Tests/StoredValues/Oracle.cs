@@ -135,7 +135,7 @@ internal sealed class Oracle(Release before, Release after, Route route)
         bool isParameter = type == after.Root && route is Route.Log or Route.RollingUpgrade;
         IEnumerable<string> changed =
             from field in now
-            let difference = old.Any(it => IsSame(it, field))
+            let difference = old.Any(it => it.Id == field.Id)
                 ? Compare(sent.Fields[field.Id], field.Type, Read(got, field.Name))
                 : CompareAdded(field, sent, Read(got, field.Name), isParameter)
             where difference is not null
@@ -144,15 +144,11 @@ internal sealed class Oracle(Release before, Release after, Route route)
         // A reply may come from a later release, so the manual lets it lose members.
         IEnumerable<string> lost =
             from field in old
-            where route != Route.CachedReply && !now.Any(it => IsSame(it, field))
+            where route != Route.CachedReply && !now.Any(it => it.Id == field.Id)
             where HasData(field, sent.Fields[field.Id], isParameter)
             select $".{field.Name}: its data is dropped";
         return changed.Concat(lost).FirstOrDefault();
     }
-
-    /// <summary>In a reply, a member with a new stored name is a new member.</summary>
-    private bool IsSame(Field one, Field other) => one.Id == other.Id
-        && (route != Route.CachedReply || (one.StoredAs ?? one.Name) == (other.StoredAs ?? other.Name));
 
     private string? CompareAdded(Field field, Instance sent, object? got, bool isParameter)
     {

@@ -48,8 +48,8 @@ public sealed partial class FormerStateTests
     public void A_reply_in_another_naming_policy_is_not_read_as_defaults()
     {
         Assert.Equal(new("a", 2), Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","Rank":2,"New":1}"""u8));
-        Assert.Equal(new("a"), Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","New":1}"""u8));
-        _ = Assert.Throws<JsonException>(() => Frozen.Methods.Add.Result.Deserialize("""{"Name":"a","rank":2}"""u8));
+        Assert.Equal(new("a"), Priced.Methods.Buyer.Result.Deserialize("""{"Name":"a","New":1}"""u8));
+        _ = Assert.Throws<JsonException>(() => Priced.Methods.Buyer.Result.Deserialize("""{"Name":"a","rank":2}"""u8));
     }
 
     [SimulatedFact]
@@ -130,6 +130,9 @@ public sealed partial class FormerStateTests
     internal sealed partial class Priced : ReplicatedClass
     {
         internal Price Price { get; } = new(100);
+
+        [Query]
+        public User Buyer() => new($"{Price.Cents}");
     }
 
     internal sealed record Person

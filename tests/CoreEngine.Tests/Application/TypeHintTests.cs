@@ -6,6 +6,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Xunit;
 
 namespace CoreEngine.Tests.Application;
@@ -72,6 +73,30 @@ public sealed partial class TypeHintTests
     }
 
     [Fact]
+    public void A_subclass_is_known_after_a_rename_or_with_the_name_of_its_base()
+    {
+        foreach (string name in (string[])["Hound", "Animal"])
+        {
+            byte[] json = Encoding.UTF8.GetBytes($$"""{"Name":"Rex","$as":"{{name}}"}""");
+            _ = Assert.Throws<JsonException>(() => Next.Methods.Pet.Result.Deserialize(json));
+        }
+    }
+
+    [Fact]
+    public void A_renamed_member_of_a_reply_does_not_become_zero()
+    {
+        ISerializer<Dog> pets = Old.Methods.Pet.Result;
+
+        AssertRefused("Item", Old.Methods.Size.Result, (1, 2), Next.Methods.Pet.Result);
+        _ = Assert.Throws<JsonException>(() => pets.Deserialize("""{"Title":"Rex"}"""u8));
+        Assert.Equal(new("Rex"), pets.Deserialize("""{"Name":"Rex","Age":3}"""u8));
+    }
+
+    [Fact]
+    public void Extension_data_passes_a_hint_on() =>
+        AssertRefused("Data", Relay.Serializer, Copy(Note.Serializer, new("paid"), Relay.Serializer), Blob.Serializer);
+
+    [Fact]
     public void A_client_can_send_a_result_back()
     {
         string pet = Write(Old.Methods.Pet.Result, new("Rex")), bytes = """ "YQ\u003d\u003d" """;
@@ -121,6 +146,18 @@ public sealed partial class TypeHintTests
     internal record Animal(string Name);
 
     internal sealed record Dog(string Name) : Animal(Name);
+
+    internal static class Wild
+    {
+        internal sealed record Animal(string Name) : TypeHintTests.Animal(Name);
+    }
+
+    [Replicated]
+    internal sealed partial record Relay
+    {
+        [JsonExtensionData]
+        public Dictionary<string, JsonElement>? Others { get; set; }
+    }
 
     [Replicated]
     internal sealed partial record Note(string Data);

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 
 namespace CoreEngine.Typed.Codecs;
@@ -32,8 +33,9 @@ internal sealed class ExtensionCodec<TOwner>(
             }
             else
             {
+                // Writing it anew would remove its hints.
                 sink.Writer.WritePropertyName(name);
-                value.WriteTo(sink.Writer);
+                sink.Writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value));
             }
         }
     }

@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
@@ -39,10 +40,16 @@ internal static class Labels
 
     /// <summary>The same for an object that has its writer's label as a hint.</summary>
     /// <param name="subclasses">The labels of the reader's cases.</param>
-    internal static string? InHint(string writer, string reader, IEnumerable<string> subclasses) =>
-        writer != reader && subclasses.Contains(writer)
-            ? Widened(writer)
-            : Moves(writer, reader).Select(Moved).FirstOrDefault();
+    /// <param name="isRoot">The reader's class has no base class, so it writes no hint itself.</param>
+    internal static string? InHint(string writer, string reader, string[] subclasses, bool isRoot)
+    {
+        // A subclass may have been renamed, or have the name of its base. A class may have lost its base.
+        bool isSubclass = writer == reader
+            ? isRoot && subclasses.Contains(writer)
+            : (isRoot && subclasses is not [] && !writer.Contains(',', StringComparison.Ordinal))
+                || subclasses.Contains(writer);
+        return isSubclass ? Widened(writer) : Moves(writer, reader).Select(Moved).FirstOrDefault();
+    }
 
     /// <summary>A number in an enum's text must belong to the same names in both releases.</summary>
     /// <returns>The cause, or null.</returns>

@@ -46,11 +46,13 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
     /// <summary>Its JSON has only its fields.</summary>
     internal bool IsRegular => create is not null && Cases.Count == 0 && Computed.Count == 0 && Extension is null;
 
+    private static bool IsRoot => typeof(T).BaseType == typeof(object);
+
     private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
 
     /// <summary>The label of a tuple or a subclass, which another type could misread, as a member after others. Empty
     /// for any other type, and for one that keeps the format of a JSON context.</summary>
-    private byte[] Hint => field ??= Label is "" || AllowsRepeats || typeof(T).BaseType == typeof(object)
+    private byte[] Hint => field ??= Label is "" || AllowsRepeats || IsRoot
         ? []
         : Encoding.UTF8.GetBytes($",\"{TypeHints.Member}\":\"{JsonEncodedText.Encode(Label)}\"");
 
@@ -398,7 +400,8 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         string name = reader.GetString()!;
         if (name == TypeHints.Member && reader.Read())
         {
-            return Labels.InHint(reader.GetString() ?? "", Label, Cases.Select(static it => it.Label)) is { } change
+            string[] subclasses = [.. Cases.Select(static it => it.Label)];
+            return Labels.InHint(reader.GetString() ?? "", Label, subclasses, IsRoot) is { } change
                 ? throw new JsonException($"It {change}. Keep its type, and add a new member.")
                 : null;
         }
@@ -416,8 +419,11 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         }
 
         reader.Skip();
-        return use == JsonUse.Reply && !IsRespelled(name) ? null : name;
+        return use == JsonUse.Reply && !MayBeRenamed(name) ? null : name;
     }
+
+    /// <summary>A JSON context left out defaults, so only a naming policy shows a rename in its format.</summary>
+    private bool MayBeRenamed(string name) => AllowsRepeats ? IsRespelled(name) : !name.StartsWith('$');
 
     /// <param name="unknown">A dropped member, which may be a missing one under another name.</param>
     private T InitializeMissing(T value, UInt128 seen, string? unknown)

@@ -9,10 +9,15 @@ using System.Text.Json.Nodes;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>Compares a value with its copy, field by field. One instance checks one pair.</summary>
-internal sealed class CopyCheck
+/// <param name="options">Those of the JSON, which puts a hash table's items in an order.</param>
+internal sealed class CopyCheck(JsonSerializerOptions options)
 {
-    /// <summary>Private fields may form cycles.</summary>
-    private readonly HashSet<object> _seen = new(ReferenceEqualityComparer.Instance);
+    private static readonly EqualityComparer<(object, object)> SamePair = EqualityComparer<(object, object)>.Create(
+        static (one, other) => one.Item1 == other.Item1 && one.Item2 == other.Item2,
+        static it => RuntimeHelpers.GetHashCode(it.Item2));
+
+    /// <summary>The pairs that are equal or are being compared. Private fields may form cycles.</summary>
+    private readonly HashSet<(object, object)> _seen = new(SamePair);
 
     /// <returns>The path of the first difference, or null.</returns>
     internal string? FindChange(object? value, object? copy)
@@ -56,7 +61,7 @@ internal sealed class CopyCheck
 
     private string? InFields(object value, object copy, TypeParts type)
     {
-        if (type.Fields is [] || (value is not ValueType && !_seen.Add(value)))
+        if (type.Fields is [] || (value is not ValueType && !_seen.Add((value, copy))))
         {
             return null;
         }
@@ -65,6 +70,7 @@ internal sealed class CopyCheck
         {
             if (FindChange(part.In(value), part.In(copy)) is { } path)
             {
+                _ = _seen.Remove((value, copy));
                 return $".{part.Name}{path}";
             }
         }
@@ -101,17 +107,14 @@ internal sealed class CopyCheck
             return "";
         }
 
-        string? path = before.Zip(after, FindChange).FirstOrDefault(static it => it is not null);
-        return path is null || (type.HasComparer && HaveSameItems(value, copy, before, after)) ? null : path;
+        // A hash table's copy may have another order.
+        string? path = InPairs(before, after);
+        return path is not null && type.HasComparer ? InPairs(Sorted(before), Sorted(after)) : path;
     }
 
-    /// <summary>A hash table's copy may have another order.</summary>
-    private static bool HaveSameItems(IEnumerable value, IEnumerable copy, List<object?> before, List<object?> after)
-    {
-        return value is IDictionary map && copy is IDictionary other
-            ? map.Keys.Cast<object>().All(key => other.Contains(key) && IsSame(map[key], other[key]))
-            : before.TrueForAll(item => after.Exists(it => IsSame(item, it)));
+    private string? InPairs(IEnumerable<object?> value, IEnumerable<object?> copy) =>
+        value.Zip(copy, FindChange).FirstOrDefault(static it => it is not null);
 
-        static bool IsSame(object? one, object? other) => new CopyCheck().FindChange(one, other) is null;
-    }
+    private IEnumerable<object?> Sorted(List<object?> items) =>
+        items.OrderBy(it => JsonSerializer.Serialize(it, options.GetTypeInfo<object?>()), StringComparer.Ordinal);
 }

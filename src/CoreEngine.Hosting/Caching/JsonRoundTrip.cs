@@ -46,16 +46,17 @@ internal static class JsonRoundTrip
         try
         {
             T copy = JsonSerializer.Deserialize(json, type)!;
-            if (new CopyCheck().FindChange(value, copy) is null)
+            if (new CopyCheck(type.Options).FindChange(value, copy) is null)
             {
                 return;
             }
 
             // Writing the value has run its getters, which may fill private fields.
             _ = JsonSerializer.SerializeToUtf8Bytes(copy, type);
-            path = new CopyCheck().FindChange(value, copy);
+            path = new CopyCheck(type.Options).FindChange(value, copy);
         }
-        catch (Exception error) when (error is JsonException or InvalidOperationException or TargetInvocationException)
+        catch (Exception error) when (error is JsonException or InvalidOperationException or TargetInvocationException
+            or InsufficientExecutionStackException)
         {
             throw new NotSupportedException($"A {typeof(T)} cannot be read back: {error.Message}", error);
         }

@@ -75,6 +75,17 @@ public sealed class HybridValueTests
     }
 
     [SimulatedFact]
+    public async Task A_loss_is_found_in_a_cycle_and_in_an_object_that_is_held_twice()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        HybridCache cache = farm.Cache(1);
+        var (plain, marked) = (new Node { Name = "a" }, new Node { Name = "b" });
+
+        await AssertUncachedAsync(cache, new Node { Children = [plain, marked.Mark(marked)] }, "_mark");
+        await AssertUncachedAsync(cache, new Node { Children = [plain] }.Mark(plain), "$._mark");
+    }
+
+    [SimulatedFact]
     public async Task Ordinary_values_are_cached()
     {
         await using Instances farm = await Instances.StartAsync(1);
@@ -130,6 +141,32 @@ public sealed class HybridValueTests
     }
 
     private sealed record Box<T>(T Value);
+
+    private sealed class Node
+    {
+        private Node? _parent;
+        private Node? _mark;
+
+        public string Name { get; set; } = "";
+
+        public HashSet<Node> Children
+        {
+            get;
+            set
+            {
+                field = value;
+                value.ToList().ForEach(it => it._parent = this);
+            }
+        } = [];
+
+        public override string ToString() => $"{Name} in {_parent?.Name}, marking {_mark?.Name}";
+
+        internal Node Mark(Node other)
+        {
+            _mark = other;
+            return this;
+        }
+    }
 
     private sealed class Page : List<int>
     {

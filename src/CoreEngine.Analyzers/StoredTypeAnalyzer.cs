@@ -42,15 +42,15 @@ public sealed class StoredTypeAnalyzer : DiagnosticAnalyzer
 
         string name = call.TargetMethod.FullName();
         if (name is "CoreEngine.Serializers.For" && call.TargetMethod.TypeArguments[0] is var type
-            && type.WithoutNullable() is { TypeKind: not (TypeKind.Enum or TypeKind.TypeParameter or TypeKind.Error) }
+            && type.WithoutNullable() is { TypeKind: not (TypeKind.TypeParameter or TypeKind.Error) }
             && !Scalars.IsBuiltIn(type))
         {
             context.ReportDiagnostic(Diagnostic.Create(
                 Unit.NotStorable,
                 context.Node.GetLocation(),
                 type,
-                "Serializers.For has only single values. Hold it in a partial record with [Replicated], and use "
-                + "that record's Serializer."));
+                "Serializers.For has only the framework's scalars. Hold it in a partial record with [Replicated], "
+                + "and use that record's Serializer."));
         }
         else if (name is $"CoreEngine.Generated.ReplicatedModel.{ReflectionWriter.AddGeneratedFields}"
             && call.Argument(1) is ITypeOfOperation { TypeOperand: INamedTypeSymbol level })

@@ -372,6 +372,10 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             AddLabel(
                 codec,
                 string.Join(",", type.TupleElements.Select(it => it.IsExplicitlyNamedTupleElement ? it.Name : "")));
+            if (unit.KeepsJsonFormat)
+            {
+                codecs.AddStatement($"{Code.Model}.AllowRepeats({codec});");
+            }
         }
 
         for (int at = 0; isNew && at < parts.Length; at++)

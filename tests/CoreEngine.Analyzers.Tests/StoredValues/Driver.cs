@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Threading.Tasks;
+using CoreEngine.Typed.Codecs;
 
 namespace CoreEngine.Analyzers.Tests.StoredValues;
 
@@ -55,7 +56,7 @@ public abstract class Driver<THolder, TCaller, TRow>(
     public byte[] Write(object row)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        serializer.Serialize((TRow)row, bytes);
+        LocalTimeConverter.SerializeAsCaller(serializer, (TRow)row, bytes);
         return bytes.WrittenSpan.ToArray();
     }
 

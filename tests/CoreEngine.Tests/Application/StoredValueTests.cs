@@ -28,9 +28,7 @@ public sealed partial class StoredValueTests
 
         static void Check<T>(T value)
         {
-            // A hint escapes the sign of an offset.
-            string json = Write(Serializers.For<T>(), value).Replace("\\u002b", "+", StringComparison.Ordinal);
-            Assert.Equal(JsonSerializer.Serialize(value), json);
+            Assert.Equal(JsonSerializer.Serialize(value), Write(Serializers.For<T>(), value));
             Assert.Equal(value, Serializers.For<T>().Deserialize(JsonSerializer.SerializeToUtf8Bytes(value)));
         }
     }

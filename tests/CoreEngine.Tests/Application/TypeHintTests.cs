@@ -7,6 +7,7 @@ using System.Linq;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using CoreEngine.Typed.Codecs;
 using Xunit;
 
 namespace CoreEngine.Tests.Application;
@@ -99,7 +100,7 @@ public sealed partial class TypeHintTests
     [Fact]
     public void A_client_can_send_a_result_back()
     {
-        string pet = Write(Old.Methods.Pet.Result, new("Rex")), bytes = """ "YQ\u003d\u003d" """;
+        string pet = Write(Old.Methods.Pet.Result, new("Rex")), bytes = """ "\u0059Q==" """;
 
         var call = Old.Methods.Adopt.BareArguments.Deserialize(
             Encoding.UTF8.GetBytes($$"""{"Dog":{{pet}},"Photo":{{bytes}}}"""));
@@ -112,6 +113,7 @@ public sealed partial class TypeHintTests
     public void JSON_without_hints_is_read_as_before()
     {
         Assert.Equal([0xFB, 0xEF, 0xBE], Blob.Serializer.Deserialize("""{"Data":"+\u002B++"}"""u8).Data);
+        Assert.Equal([0xFC], Blob.Serializer.Deserialize("""{"Data":"\/A\r\n\u003d\u003d"}"""u8).Data);
         Assert.Equal(12, Serializers.For<DateTime>().Deserialize("\"2030-01-31T12:00:00+02:00\""u8).Hour);
         Assert.Equal(12, Serializers.For<DateTime>().Deserialize("\"2030-01-31T12:00:00\\u002B02:00\""u8).Hour);
         Assert.Equal((1, 2), Box.Serializer.Deserialize("""{"Size":{"Item1":1,"Item2":2}}"""u8).Size);
@@ -129,6 +131,28 @@ public sealed partial class TypeHintTests
     public void An_enum_is_not_stored_as_a_number() => Assert.Contains(
         "an enum", Assert.Throws<NotSupportedException>(Serializers.For<Colour>).Message, StringComparison.Ordinal);
 
+    [Fact]
+    public void Bytes_that_earlier_releases_compare_or_read_strictly_get_no_hint()
+    {
+        var (command, signed) = (new ArrayBufferWriter<byte>(), new ArrayBufferWriter<byte>());
+        Note.Serializer.Serialize(new("paid"), command);
+        ((CodecFormat<Dog>)Old.Methods.Pet.Result).WriteReply(new("Fido"), signed, sorts: true, names: true);
+
+        Assert.Equal("""{"Data":"paid"}"""u8, command.WrittenSpan);
+        Assert.Equal("""{"Name":"Fido"}"""u8, signed.WrittenSpan);
+        Assert.Equal("""{"Size":{"Item1":1,"Item2":2}}""", Write(KeptBox.Serializer, new((1, 2))));
+    }
+
+    [Fact]
+    public void Replicas_do_not_compare_replies_whose_hints_differ()
+    {
+        Assert.NotEqual(FormatOf(Old.Methods.Size.Result), FormatOf(Next.Methods.Extent.Result));
+        Assert.Equal(FormatOf(Old.Methods.Size.Result), FormatOf(Old.Methods.Size.Result));
+
+        static object FormatOf(ISerializer<(int, int)> results) =>
+            new ReplyForm(((CodecFormat<(int, int)>)results).Structure).Hash("{}"u8).Format;
+    }
+
     private static void AssertRefused<T, TNext>(string cause, ISerializer<T> old, T value, ISerializer<TNext> next) =>
         Assert.Contains(
             cause, Assert.Throws<JsonException>(() => Copy(old, value, next)).Message, StringComparison.Ordinal);
@@ -139,7 +163,7 @@ public sealed partial class TypeHintTests
     private static string Write<T>(ISerializer<T> serializer, T value)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        serializer.Serialize(value, bytes);
+        LocalTimeConverter.SerializeAsCaller(serializer, value, bytes);
         return Encoding.UTF8.GetString(bytes.WrittenSpan);
     }
 
@@ -173,6 +197,9 @@ public sealed partial class TypeHintTests
 
     [Replicated]
     internal sealed partial record Box((int Width, int Height) Size);
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial record KeptBox((int Width, int Height) Size);
 
     [Replicated]
     internal sealed partial record TurnedBox((int Height, int Width) Size);

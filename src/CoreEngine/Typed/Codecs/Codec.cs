@@ -20,7 +20,8 @@ internal abstract class Codec<T> : ISerializer<T>, IBoxable
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
-        if (JsonSink.Write(writer, this, value, JsonUse.Value, hasHints: true) is { } loss)
+        // A state machine that uses this serializer must write the bytes of earlier releases.
+        if (JsonSink.Write(writer, this, value, JsonUse.Value, hasHints: LocalTimeConverter.IsCaller) is { } loss)
         {
             throw new ArgumentException(loss, nameof(value));
         }

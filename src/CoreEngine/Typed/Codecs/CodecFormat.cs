@@ -91,8 +91,10 @@ internal sealed class CodecFormat<T>(Codec<T> codec, JsonUse use) : IJsonFormat<
     {
         _hasKeys ??= Structure.Reachable().Keys.Any(static it => it.Kind is Codecs.Shape.Map or Codecs.Shape.Set);
         ArrayBufferWriter<byte>? unsorted = sorts && _hasKeys.Value ? new() : null;
-        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names, isCompact: names, hasHints: names && isStored)
-            is { } loss)
+
+        // A rename changes a hint, and replicas of both releases must sign the same bytes.
+        bool hasHints = names && isStored && !sorts;
+        if (JsonSink.Write(unsorted ?? writer, codec, value, use, names, isCompact: names, hasHints) is { } loss)
         {
             throw new UnserializableException(loss);
         }

@@ -33,10 +33,21 @@ internal sealed class ExtensionCodec<TOwner>(
             }
             else
             {
-                // Writing it anew would remove its hints.
                 sink.Writer.WritePropertyName(name);
-                sink.Writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value));
+                WriteKeepingHints(sink.Writer, value);
             }
+        }
+    }
+
+    private static void WriteKeepingHints(Utf8JsonWriter writer, JsonElement value)
+    {
+        if (JsonMarshal.GetRawUtf8Value(value) is var written && TypeHints.MayBeIn(written))
+        {
+            writer.WriteRawValue(written);
+        }
+        else
+        {
+            value.WriteTo(writer);
         }
     }
 }

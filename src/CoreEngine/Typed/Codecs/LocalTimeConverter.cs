@@ -10,9 +10,9 @@ namespace CoreEngine.Typed.Codecs;
 /// <remarks>It is written with the same offset in every zone.</remarks>
 internal sealed class LocalTimeConverter : JsonConverter<DateTime>
 {
-    /// <summary>This thread writes a value outside any state machine.</summary>
-    [ThreadStatic]
-    private static bool _isCaller;
+    /// <summary>This thread writes a store's value, outside any state machine.</summary>
+    [field: ThreadStatic]
+    internal static bool IsCaller { get; private set; }
 
     private static JsonConverter<DateTime> Plain => JsonMetadataServices.DateTimeConverter;
 
@@ -20,14 +20,14 @@ internal sealed class LocalTimeConverter : JsonConverter<DateTime>
     /// </summary>
     internal static void SerializeAsCaller<T>(ISerializer<T> serializer, T value, IBufferWriter<byte> writer)
     {
-        _isCaller = true;
+        IsCaller = true;
         try
         {
             serializer.Serialize(value, writer);
         }
         finally
         {
-            _isCaller = false;
+            IsCaller = false;
         }
     }
 
@@ -42,7 +42,7 @@ internal sealed class LocalTimeConverter : JsonConverter<DateTime>
     internal static void CheckZone<T>(JsonSink sink, T value)
     {
         if (typeof(T) == typeof(DateTime) && value is DateTime { Kind: DateTimeKind.Local }
-            && (sink.Use == JsonUse.Command || _isCaller) && !IsUtc(TimeZoneInfo.Local))
+            && (sink.Use == JsonUse.Command || IsCaller) && !IsUtc(TimeZoneInfo.Local))
         {
             sink.Lose("is a local time, which is another instant in another time zone. Call ToUniversalTime, or use "
                 + "a DateTimeOffset. For a clock reading, use DateTimeKind.Unspecified.");

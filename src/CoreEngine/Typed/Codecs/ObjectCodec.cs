@@ -287,7 +287,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
         {
             shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
-            shape.Label = shapes.HasLabels ? Label : "";
+            (shape.Label, shape.Hint) = (shapes.HasLabels ? Label : "", Hint);
             Computed.ForEach(property => shape.Computed[property.Name] = [.. Fields.ConvertAll(static it => it.Name)
                 .Where((_, index) => (property.Sources.GetValueOrDefault() & (UInt128.One << index)) != 0)]);
             Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));

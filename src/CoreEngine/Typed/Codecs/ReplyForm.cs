@@ -8,7 +8,8 @@ namespace CoreEngine.Typed.Codecs;
 /// <summary>Hashes the JSON of one type of reply. A release that changes the type gets another format.</summary>
 internal sealed class ReplyForm(Shape shape)
 {
-    private readonly ulong _format = JsonTree.Hash(shape.ToBytes());
+    private readonly ulong _format =
+        JsonTree.Hash([.. shape.ToBytes(), .. shape.Reachable().Keys.SelectMany(static it => it.Hint)]);
 
     /// <summary>Equal hash tables can list their items in different orders.</summary>
     private readonly bool _hasKeys = shape.Reachable().Keys.Any(static it => it.Kind is Shape.Map or Shape.Set);

@@ -19,8 +19,6 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
 
     public string Kind => typeof(T).Name;
 
-    private static bool MayNeedHint => typeof(T) == typeof(string) || typeof(T) == typeof(DateTimeOffset);
-
     public bool Holds(ReadOnlySpan<byte> token)
     {
         bool isRead = Conversion.TryRead(this, token, out T value);
@@ -43,7 +41,7 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
             return;
         }
 
-        if (MayNeedHint && sink.HasHints && TypeHints.TryWrite(sink.Writer, value))
+        if (sink.HasHints && TypeHints.ApplyTo<T>() && TypeHints.TryWrite(sink.Writer, value))
         {
             return;
         }
@@ -108,7 +106,7 @@ internal sealed class ScalarCodec<T>(JsonConverter<T> converter) : KeyCodec<T>, 
 
     internal override void WriteKey(JsonSink sink, T key)
     {
-        if (!(MayNeedHint && sink.HasHints && TypeHints.TryWriteKey(sink.Writer, key)))
+        if (!(sink.HasHints && TypeHints.ApplyTo<T>() && TypeHints.TryWriteKey(sink.Writer, key)))
         {
             _converter.WriteAsPropertyName(sink.Writer, Storable(sink, key)!, _options);
         }

@@ -101,6 +101,9 @@ internal sealed class Shape(string kind)
         set => (field, _label) = (value, value is "" ? null : new(LabelMark + value));
     }
 
+    /// <summary>What an object has in its <see cref="TypeHints.Member"/>. This is not stored.</summary>
+    internal byte[] Hint { get; set; } = [];
+
     /// <summary>For this release's set or dictionary: whether it takes two items of a command's JSON for one.</summary>
     internal Func<ReadOnlySpan<byte>, bool>? Merges { get; set; }
 

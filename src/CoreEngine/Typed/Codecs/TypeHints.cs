@@ -1,7 +1,6 @@
 using System;
 using System.Buffers;
 using System.Buffers.Text;
-using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
@@ -18,15 +17,15 @@ internal static class TypeHints
     internal const string Member = "$as";
 
     private const int DateLength = 10;
+    private const int EscapeLength = 6;
     private const int StackBytes = 128;
-
-    private static readonly SearchValues<char> Base64Chars =
-        SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=");
 
     private static readonly SearchValues<char> TimeChars = SearchValues.Create("0123456789T:.+-");
 
     /// <summary>Escapes the T of a time. A name cannot be written raw.</summary>
     private static readonly JavaScriptEncoder KeyEncoder = JavaScriptEncoder.Create(UnicodeRange.Create(' ', 'S'));
+
+    internal static bool ApplyTo<T>() => typeof(T) == typeof(string) || typeof(T) == typeof(DateTimeOffset);
 
     internal static bool MayBeIn(ReadOnlySpan<byte> json) => json.IndexOf("\\u00"u8) >= 0 || json.IndexOf("$as"u8) >= 0;
 
@@ -35,11 +34,7 @@ internal static class TypeHints
     {
         ReadOnlySpan<char> text = TextOf(value, stackalloc char[StackBytes / 2]);
         int at = SignIn(text);
-        if (at < 0 && !text.IsEmpty && text.Length % 4 == 0 && !text.ContainsAnyExcept(Base64Chars))
-        {
-            at = text.Length - 1;
-        }
-
+        at = at < 0 && !text.IsEmpty && Base64.IsValid(text) ? 0 : at;
         if (at >= 0)
         {
             WriteEscaping(writer, text, at);
@@ -66,7 +61,7 @@ internal static class TypeHints
     {
         bool isBinary = typeof(T) == typeof(byte[]) || typeof(T) == typeof(ReadOnlyMemory<byte>);
         if ((isBinary || typeof(T) == typeof(DateTime)) && use is JsonUse.Reply or JsonUse.Value
-            && HasHint(reader.ValueSpan))
+            && reader.ValueIsEscaped && (isBinary ? HasTextHint(reader.ValueSpan) : HasTimeHint(reader.ValueSpan)))
         {
             throw new JsonException(isBinary
                 ? "It was written as text, which would be decoded as Base64. Keep its type, and add a new member."
@@ -74,10 +69,13 @@ internal static class TypeHints
         }
     }
 
-    /// <summary>System.Text.Json escapes a plus sign, in capitals, when it copies JSON. It skips Base64's spaces.
-    /// </summary>
-    private static bool HasHint(ReadOnlySpan<byte> written) => written.ContainsAny("\\ "u8)
-        && (written.Contains((byte)' ') || written.Count((byte)'\\') > written.Count("\\u002B"u8));
+    /// <summary>System.Text.Json escapes a plus sign, in capitals, when it copies JSON.</summary>
+    private static bool HasTextHint(ReadOnlySpan<byte> written) =>
+        written.StartsWith("\\u00"u8) && !written.StartsWith("\\u002B"u8);
+
+    private static bool HasTimeHint(ReadOnlySpan<byte> written) =>
+        written[written.IndexOf((byte)'\\')..] is var escape
+        && (escape.StartsWith("\\u002b"u8) || escape.StartsWith("\\u002d"u8) || escape.StartsWith("\\u0054"u8));
 
     /// <summary>A DateTimeOffset has the text that System.Text.Json gives it. Other types than string have none.
     /// </summary>
@@ -102,18 +100,29 @@ internal static class TypeHints
             ? sign
             : -1;
 
-    /// <param name="text">ASCII that needs no other escape.</param>
+    /// <param name="text">ASCII without a quote or a backslash.</param>
     private static void WriteEscaping(Utf8JsonWriter writer, ReadOnlySpan<char> text, int at)
     {
-        int length = text.Length + "\"\"u00xx".Length;
-        byte[]? rented = length > StackBytes ? ArrayPool<byte>.Shared.Rent(length) : null;
-        Span<byte> json = (rented is null ? stackalloc byte[StackBytes] : rented)[..length];
-        json[0] = json[^1] = (byte)'"';
-        _ = Ascii.FromUtf16(text[..at], json[1..], out _);
-        "\\u00"u8.CopyTo(json[(at + 1)..]);
-        _ = Utf8Formatter.TryFormat((byte)text[at], json[(at + 5)..], out _, new('x', 2));
-        _ = Ascii.FromUtf16(text[(at + 1)..], json[(at + 7)..], out _);
-        writer.WriteRawValue(json, skipInputValidation: true);
+        int lengthMax = ((text.CountAny('\t', '\n', '\r') + 1) * EscapeLength) + text.Length + 2;
+        byte[]? rented = lengthMax > StackBytes ? ArrayPool<byte>.Shared.Rent(lengthMax) : null;
+        Span<byte> json = rented is null ? stackalloc byte[StackBytes] : rented;
+        int length = 0;
+        json[length++] = (byte)'"';
+        for (int next = 0; next < text.Length; next++)
+        {
+            if (next != at && text[next] >= ' ')
+            {
+                json[length++] = (byte)text[next];
+                continue;
+            }
+
+            "\\u00"u8.CopyTo(json[length..]);
+            length += EscapeLength;
+            _ = Utf8Formatter.TryFormat((byte)text[next], json[(length - 2)..], out _, new('x', 2));
+        }
+
+        json[length++] = (byte)'"';
+        writer.WriteRawValue(json[..length], skipInputValidation: true);
         if (rented is not null)
         {
             ArrayPool<byte>.Shared.Return(rented);

@@ -164,6 +164,13 @@ public sealed partial class ChangedKindTests
     }
 
     [SimulatedFact]
+    public async Task A_new_member_of_a_struct_gets_its_initializer_once_the_struct_was_constructed()
+    {
+        Assert.Equal(new Retry2(5), (await MoveAsync(it => it.Retry = new(5))).Retry);
+        Assert.Equal(default, (await MoveAsync(static _ => { })).Retry);
+    }
+
+    [SimulatedFact]
     public async Task A_new_member_is_computed_from_the_stored_ones_or_is_required()
     {
         Assert.Equal(new Voucher2(50), (await MoveAsync(it => it.Voucher = new(50))).Voucher);
@@ -241,6 +248,10 @@ public sealed partial class ChangedKindTests
         Assert.Contains(path, error.Message, StringComparison.Ordinal);
     }
 
+    internal readonly record struct Retry(int Seconds);
+
+    internal readonly record struct Retry2(int Seconds, int Attempts = 3);
+
     internal sealed record Policy(int Free);
 
     internal sealed record Policy2(int Credit);
@@ -288,6 +299,8 @@ public sealed partial class ChangedKindTests
     {
         public long Total { get; set; }
 
+        public Retry Retry { get; set; }
+
         public Dictionary<string, string> Photos { get; } = [];
 
         public List<string> Tags { get; set; } = [];
@@ -309,6 +322,8 @@ public sealed partial class ChangedKindTests
     internal sealed partial class After([NotStored] Migration[] migrations) : Machine
     {
         public double Total { get; }
+
+        public Retry2 Retry { get; }
 
         public Dictionary<int, byte[]> Photos { get; } = [];
 

@@ -288,6 +288,7 @@ internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<
         {
             shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
             (shape.Label, shape.Hint) = (shapes.HasLabels ? Label : "", Hint);
+            shape.Default = typeof(T).IsValueType ? () => shapes.Render(this, shape, static () => default!) : null;
             Computed.ForEach(property => shape.Computed[property.Name] = [.. Fields.ConvertAll(static it => it.Name)
                 .Where((_, index) => (property.Sources.GetValueOrDefault() & (UInt128.One << index)) != 0)]);
             Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));

@@ -104,6 +104,9 @@ internal sealed class Shape(string kind)
     /// <summary>What an object has in its <see cref="TypeHints.Member"/>. This is not stored.</summary>
     internal byte[] Hint { get; set; } = [];
 
+    /// <summary>For this release's struct: gives the JSON of its default, which has run no initializer.</summary>
+    internal Func<string?>? Default { get; set; }
+
     /// <summary>For this release's set or dictionary: whether it takes two items of a command's JSON for one.</summary>
     internal Func<ReadOnlySpan<byte>, bool>? Merges { get; set; }
 

@@ -176,7 +176,8 @@ internal static class StateJson
                 && value.CaseIn(own) is { } actual)
             {
                 bool isSame = initial.ValueKind == JsonValueKind.Object
-                    && new JsonCursor(JsonMarshal.GetRawUtf8Value(initial)).CaseIn(own) == actual;
+                    && new JsonCursor(JsonMarshal.GetRawUtf8Value(initial)).CaseIn(own) == actual
+                    && !WasConstructed(value, actual, initial);
                 stored = value.CaseIn(stored) ?? Shape.Any;
                 writer.WriteStartObject();
                 WriteMembers(ref value, actual, stored, isSame ? initial : null, former, own.Discriminator);
@@ -197,6 +198,13 @@ internal static class StateJson
                 writer.WriteRawValue(value.Take(), skipInputValidation: true);
             }
         }
+
+        /// <summary>Whether a struct that begins as its default has another value. A command has then most likely
+        /// constructed it, so its initializers give the missing members.</summary>
+        private static bool WasConstructed(JsonCursor value, Shape own, JsonElement initial) =>
+            own.Default?.Invoke() is { } blank && blank == SortedText(initial, own)
+            && JsonElement.Parse(value.Take(), JsonTree.Deep).EnumerateObject().Any(it =>
+                initial.TryGetProperty(it.Name, out JsonElement first) && !JsonElement.DeepEquals(it.Value, first));
 
         private void WriteMembers(
             ref JsonCursor value, Shape own, Shape stored, JsonElement? initial, JsonElement? former, string tag)
